@@ -25,7 +25,7 @@ use crate::{
 pub(crate) trait Nestable<S>: Clone + Send + Sync + 'static {
     type Handle: Any + Clone + Send + Sync;
 
-    /// Starts it as a child. When the node shuts down, its parent stops it, and not the node.
+    /// Starts the supervisor or group as a child. A node that shuts down leaves it to the parent to stop this child.
     fn start_below(self, system: &S) -> impl Future<Output = Result<Self::Handle, ExitReason>> + Send;
     fn dispatcher_mut(&mut self) -> &mut Option<Dispatcher>;
     fn shared(handle: &Self::Handle) -> &Shared<S>;

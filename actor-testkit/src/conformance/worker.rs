@@ -168,7 +168,6 @@ impl Worker {
         other
     }
 
-    /// Returns the references in `team`: `missing`, then `others`, then `first`.
     #[distributed]
     pub fn mixed(&self, team: Team) -> Vec<ActorRef<Worker>> {
         team.missing.into_iter().chain(team.others).chain([team.first]).collect()

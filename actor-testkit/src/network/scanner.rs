@@ -77,7 +77,7 @@ impl Scanner {
         self.pending = input;
     }
 
-    /// Returns the position behind the latest greeting. The trace's hash leaves greetings out: they have random bits.
+    /// Returns where the latest greeting ends. The trace's hash leaves greetings out, because they have random bits.
     pub(super) fn greetings_end(&self) -> u64 {
         self.greetings_end
     }

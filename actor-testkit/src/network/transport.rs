@@ -234,7 +234,7 @@ impl Sender for Outgoing {
             {
                 if !bytes.is_empty() {
                     wakers.extend(state.look(&mut cable, &bytes, now));
-                    // On a line with a limited rate, the bytes leave only after the earlier ones. The delay follows.
+                    // With limited bandwidth, these bytes leave after the earlier ones. The delay counts from then.
                     let left = state.line(&self.from, &self.to).map_or(now, |line| line.reserve(now, bytes.len()));
                     cable.send(left + delay, bytes);
                 }

@@ -65,7 +65,8 @@ pub(crate) fn look_up_entity(link: &Arc<PeerLink>, sought: Sought, reply: Respon
 /// Returns the id under which peers call an entity, and a handle that keeps the entity alive until it is lent.
 ///
 /// If the entity belongs on another node, returns an id of that node with the instance `ASK_THERE` or
-/// `ASK_THERE_IF_KNOWN`. An entity that is still here is saved first, and the messages that follow it arrive first.
+/// `ASK_THERE_IF_KNOWN`. If the entity is still here, it is saved first. The answer also waits, for a limited time,
+/// until the messages that this node has passed on to the entity have arrived.
 async fn find_entity(link: &PeerLink, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
     let inner = &link.inner;
     Entities::of(inner).check_access(link, id.kind())?;

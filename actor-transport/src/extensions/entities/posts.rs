@@ -49,7 +49,7 @@ impl EntitySystem for Node {
 
     fn service_ref<A: Callable<System = Self> + ?Sized + 'static>(&self, name: &str) -> ActorRef<A> {
         let registered = self.inner.kept.actor(name).map(|(id, _)| id);
-        // For an unknown name, a new id that no actor has makes the calls fail.
+        // An unknown name gets an unused id, so calls through the reference fail.
         let id = registered.unwrap_or_else(|| ActorId::new(self.inner.id, self.inner.actors.mint()));
         ActorRef::resolve(self, id).unwrap_or_else(|_| ActorRef::remote(self, id))
     }

@@ -93,7 +93,8 @@ fn construct(
 }
 
 /// Reads the header, takes a place in the quota of spawned actors, and reserves the name that the peer wants.
-/// Returns the function that registers the actor and keeps it alive once it runs. Dropping it frees place and name.
+/// Returns the function that registers the actor and keeps it alive once it runs. Dropping that function frees the
+/// place and the name.
 fn prepare(
     link: &Arc<PeerLink>,
     decoder: &mut NodeDecoder,

@@ -169,8 +169,8 @@ impl LentActors {
         loans.count > 0 && !mem::replace(&mut loans.is_checking, true)
     }
 
-    /// Records that the peer has dropped references, and ends the loans that have none left. A guest's loans stay, and
-    /// are returned: the caller passes them to `confirm_release`, which asks the guest before it ends them.
+    /// Records that the peer has dropped references, and ends the loans that have none left. A guest's loans stay for
+    /// now. The result lists them for `confirm_release`, which asks the guest before it ends them.
     pub(crate) fn release(&self, link: &PeerLink, released: ReferenceCounts) -> LoanVersions {
         // Dropped without the lock, because these may be the actors' last references.
         let mut gone = Vec::new();

@@ -1,7 +1,7 @@
 //! This node's watch of one entity, which all its subscribers share. It follows the entity from node to node.
 //!
 //! In a *check*, the entity's node asks the store whether another node has had the entity. A user is *present* while
-//! that user has a subscription.
+//! that user has a subscription, unless the live method's latest result is an error.
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
