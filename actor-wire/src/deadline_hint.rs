@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::Outcome;
 
-/// Returns a hint to append to the message of a deadline's error. It names all limits that may have caused the error,
-/// because the wire has no field for which one it was.
+/// Returns a hint to append to the message of a deadline's error. It lists several limits, because the wire has no
+/// field for the one that has caused the error.
 pub(crate) fn limits_of_deadline(after: Duration, outcome: Outcome) -> &'static str {
     // No limit is usually that short, so the caller has chosen the time.
     if after < Duration::from_secs(1) {

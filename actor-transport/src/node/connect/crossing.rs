@@ -40,7 +40,8 @@ impl Crossings {
     }
 
     /// Delays a dialer with a larger id until all open hellos are answered, for at most `CROSSING_TIME_MAX`. One of
-    /// them may have reached that dialer. `open_hello` returns `None` meanwhile, and for that time afterwards.
+    /// them may have reached that dialer. `open_hello` returns `None` meanwhile, and for another
+    /// `CROSSING_TIME_MAX` afterwards.
     pub(super) async fn admit_larger(&self) {
         let mut state = self.0.subscribe();
         self.0.send_modify(|state| state.admitted_at = Some(now()));

@@ -432,7 +432,7 @@ impl Inner {
         if self.connector.known_at.is_shared(address) || (self.is_local(address) && is_elsewhere()) {
             return false;
         }
-        // A node with other addresses may be elsewhere, so an address that leads to this machine proves less.
+        // A node with other addresses may be on another machine, behind a proxy on this one.
         let has_others = || self.peers.addresses(node).len() > 1;
         match self.peers.ownership(node, address) {
             Ownership::OfMember => true,

@@ -64,7 +64,8 @@ impl Entrance {
     }
 
     /// Returns a connection's turn for its handshake, and its slot, or `None` if there is no room. If all slots are
-    /// taken, it displaces an unfinished handshake of a site (an IPv4 address or a /48 network) that has more of them.
+    /// taken, it displaces an unfinished handshake of the site that has the most, unless its own site has as many.
+    /// A *site* is an IPv4 address or a /48 network.
     ///
     /// Connections beyond the handshake limit wait for their turn. Those beyond the connection limit do not wait, or a single
     /// address could keep all others out.

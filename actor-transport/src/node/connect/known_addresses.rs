@@ -117,8 +117,8 @@ impl KnownAddresses {
         }
     }
 
-    /// Has the next request at this endpoint dial, because `node` shuts down. `is_urgent` is `true` if calls are
-    /// waiting. Otherwise an answer that was doubted before is kept, because each dial may be a login.
+    /// Makes the next request dial this endpoint again, because `node` shuts down. `is_urgent` is `true` if calls are
+    /// waiting. If none is, an answer that was doubted before is kept, because each dial may be a login.
     pub(crate) fn look_past(&self, endpoint: &Endpoint, node: NodeId, is_urgent: bool) {
         let answers = &mut lock(&self.0).answers;
         if let Some(answer) = answers.get_mut(endpoint)

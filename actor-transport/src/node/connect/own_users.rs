@@ -116,7 +116,7 @@ impl OwnUsers {
     }
 
     /// Fails if the call was made before the latest change of the user at `server`, and so would run as another user.
-    /// `made_at` is the result of the method of that name.
+    /// `made_at` is what `Self::made_at` has returned for the call.
     #[cold]
     pub(crate) fn check(&self, server: NodeId, made_at: Option<Instant>) -> Result<(), SystemError> {
         let Some(made_at) = made_at else { return Ok(()) };

@@ -75,7 +75,6 @@ async fn write(guard: LinkGuard, number: u32) {
             link.session.writer.notify_one();
             return guard.release();
         }
-        // Reports to the peer which of the actors that it watches have ended.
         tell_ends(link);
         // Read once: if the process is paused during this turn, the next one notices that it is late.
         let began = now();

@@ -195,7 +195,8 @@ impl Writer {
     }
 
     /// Begins a collection with at least `length` elements, whose type has the name `element`. A long list of `u8` is
-    /// written as a byte string, without a tag for each byte. For a gateway, each list of `u8` is, and for JSON none.
+    /// written as a byte string, without a tag for each byte. The gateway dialect does that at any length, and
+    /// the JSON dialect never does.
     fn open_collection(&mut self, element: &str, length: usize) -> Written {
         let is_packed = self.dialect == Dialect::Gateway || self.dialect != Dialect::Json && length >= BYTE_LIST_FROM;
         if is_packed && matches!(element, "&u8" | "u8") {

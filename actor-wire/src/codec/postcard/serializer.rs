@@ -289,7 +289,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         self.elements(length)
     }
 
-    /// Replaces serde's default, which compiles more functions for each type, and reserves no room for numbers.
+    /// Unlike serde's default, this reserves room for numbers. It also compiles to fewer functions for each type.
     #[inline]
     #[allow(clippy::question_mark, reason = "`?` would be functions for each type")]
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> WrittenKind {
