@@ -35,8 +35,8 @@ pub trait Internals<S: ActorSystem> {
     /// and an id that a guest may not pass by one that no actor has.
     fn for_reference(&self, id: &mut S::ActorId) -> S;
 
-    /// Returns the id with the guest's alias, under which a reference to a guest's actor is encoded. Returns `None` if
-    /// `id` itself is encoded.
+    /// Returns the id to encode for a reference to a guest's actor. It has the guest's alias in place of its node id.
+    /// Returns `None` if `id` is encoded unchanged.
     fn encoded_id(&self, id: &S::ActorId) -> Option<S::ActorId>;
 
     /// Returns `true` if the node has stopped its actors because its last handle was dropped. Errors then say so.

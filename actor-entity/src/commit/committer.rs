@@ -492,7 +492,7 @@ impl<S: ActorSystem> Committer<S> {
                 let _ = sender.send(Err(error.clone()));
             }
         }
-        // The next states should fit into one batch if they are as long as these. The number grows at most fourfold.
+        // Next time, claim as many states of this average length as fit into a batch, but at most four times as many.
         let average_length = length.div_ceil(count.max(1)).max(1);
         let fitting = LENGTH_MAX / average_length;
         fitting.min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())

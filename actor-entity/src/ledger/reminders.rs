@@ -196,8 +196,9 @@ impl Alarm {
         self.has_changed.notify_one();
     }
 
-    /// Takes due entities that another node has found. The result waits for their first calls, at most for `PERIOD`.
-    /// If `is_served`, that node reads the store for all members, so this one need not for `SILENCE_MAX`.
+    /// Queues due entities, which usually another node has found. The result waits for their first calls, at most for
+    /// `PERIOD`. If `is_served`, that node reads the store for all members, and this one relies on it for the next
+    /// `SILENCE_MAX`.
     pub(crate) fn pass(&self, ids: Vec<EntityId>, is_served: bool) -> BoxFuture<'static, ()> {
         let (awaited, mut ended) = mpsc::channel(1);
         let mut state = self.lock();

@@ -30,7 +30,9 @@ pub fn kind_of<A: DistributedActor>() -> &'static str {
 }
 
 /// Returns the kind that version 0.1.0 gives `A`, if that is another one: for generic types, and for types without
-/// methods of their own. Nodes of that version ask for the type by this kind, so a host answers to it, too.
+/// methods of their own.
+///
+/// Nodes of that version ask for the type by this kind, so a host answers to it, too.
 #[doc(hidden)]
 #[must_use]
 pub fn former_kind_of<A: DistributedActor>() -> Option<&'static str> {

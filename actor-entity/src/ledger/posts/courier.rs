@@ -216,7 +216,7 @@ impl<S: ActorSystem> Courier<S> {
             if !self.committer.saved(activation, revision).await {
                 return None;
             }
-            // If the last write is too long ago, the lane is saved again first, to show that this is still the owner.
+            // If the last write was too long ago, the lane is saved again first, to show that this is still the owner.
             if !activation.with_ledger(|open| open.may_send(to))? {
                 if !activation.is_running() {
                     return None;

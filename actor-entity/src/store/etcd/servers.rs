@@ -55,8 +55,8 @@ type Token = Option<HeaderValue>;
 /// A failure, and the position of its server.
 struct Failed(usize, Failure);
 
-/// The last request that was refused for its length. `ask` fails requests that are at least as long without sending
-/// them, because a row that is too long comes again with each half of its batch.
+/// The last request that was refused for its length. For `TOO_LARGE_TIME`, `ask` fails requests that are at least as
+/// long without sending them, because a row that is too long comes again with each half of its batch.
 struct TooLarge {
     length: usize,
     at: Instant,
