@@ -110,11 +110,9 @@ impl<'de> NamedReader<'de> {
         }
     }
 
-    /// Rewinds after a fault, to read a gateway's JSON again in the binary dialect. A gateway's clients may also send
-    /// a type's binary form, such as a UUID in base64.
-    ///
-    /// Returns the first attempt's error instead if the input is not JSON, if this was the second attempt, or if no
-    /// type has asked whether the format is human-readable.
+    /// Rewinds after a fault, to read JSON again in the binary dialect. A gateway's clients may also send a type's
+    /// binary form, such as a UUID in base64. Returns the first attempt's error instead if the input is not JSON, if
+    /// this was the second attempt, or if no type has asked whether the format is human-readable.
     pub(super) fn begin_again(
         &mut self,
         fault: &Fault,
