@@ -139,7 +139,7 @@ impl Assembly {
         self.latest
     }
 
-    /// Lets the session postpone that time after this node has not run, so that the pause is not blamed on the peer.
+    /// Lets the session move `latest` forward after it has run late, so that the delay is not blamed on the peer.
     pub(crate) fn latest_mut(&mut self) -> &mut Instant {
         &mut self.latest
     }

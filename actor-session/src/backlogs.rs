@@ -137,8 +137,8 @@ impl Backlogs {
         }
     }
 
-    /// Takes the credit that waiting casts hold, so that the caller can return it to the peer in advance. At most
-    /// `advanced_max` is advanced at a time.
+    /// Takes the credit that waiting casts hold, so that the caller can return it to the peer in advance. The total
+    /// that is advanced never exceeds `advanced_max`.
     pub(crate) fn advance(&mut self) -> Load {
         let room = self.advanced_max.with(self.advanced, u64::saturating_sub);
         let returned = self.held.take(room);

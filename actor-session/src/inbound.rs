@@ -1,6 +1,6 @@
 //! The slots of the peer's calls. A slot is free again when its answer was sent.
 //!
-//! The output's *epoch* counts how often the transport has taken its buffer.
+//! The output's *epoch* counts how often the transport has taken the output buffer.
 
 use actor_wire::Instant;
 

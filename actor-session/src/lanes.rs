@@ -122,8 +122,8 @@ impl Lanes {
         !self.lanes.is_empty() && self.lanes.contains_key(&key)
     }
 
-    /// Returns `true` if a [delivery](Pending::is_delivery) is queued, or if replies or items are queued or in flight.
-    /// A frame that is written now could overtake them.
+    /// Returns `true` if a [delivery](Pending::is_delivery) is queued, or if replies or items are queued, or in flight
+    /// on a stream for large messages. A frame that is written now could overtake them.
     pub(crate) fn has_deliveries(&self) -> bool {
         let is_delivery = |message: &Message| match &message.what {
             MessageKind::Call { request, .. } | MessageKind::Cast { request, .. } => request.is_delivery(),

@@ -1,7 +1,7 @@
 //! The casts that were sent, and are not known to have arrived (`docs/protocol.md`, section 7).
 //!
 //! A *cast* is a one-way message. No frame acknowledges it. But a byte stream keeps its order, so the answer to
-//! anything that was sent later does. A call's *generation* counts the session's calls, and so shows which came later.
+//! anything that was sent later does. A *generation* is a call's serial number, which shows what was sent later.
 //!
 //! The session remembers where these casts went, so that the node can report them if no receipt comes.
 

@@ -353,7 +353,7 @@ impl WindowIn {
         self.arrived = self.arrived.saturating_add(length as u64);
     }
 
-    /// Makes the next report due at once, for the end of a message behind which the sender may hold back frames.
+    /// Makes the next report due at once. The sender may hold back frames until it learns that a message has arrived.
     pub(crate) fn hurry(&mut self) {
         self.is_urgent = true;
     }

@@ -92,7 +92,7 @@ impl LiveQuery {
         let printed = match try_call(shared, &actor, endpoint.info, arguments, encoding, options).await {
             Ok(result) => match layout.print(&result.body, style) {
                 Ok(json) => {
-                    // The id must not depend on the order of hash maps and sets, or equal values would differ.
+                    // The id must not depend on the order of hash maps and sets, so that equal values get equal ids.
                     let sorted = layout.print_sorted(&result.body, style);
                     Ok((id(sorted.as_ref().unwrap_or(&json)), json))
                 }

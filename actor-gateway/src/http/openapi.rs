@@ -37,7 +37,7 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
         let method = endpoint.info.method();
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
         let id = unused(&(pascal(last_word) + pascal(method).as_str()), |id| ids.contains(id));
-        // This key is the header `Idempotency-Key`. That of `is_keyed` is a segment of the path.
+        // `takes_key` means the header `Idempotency-Key`, while `is_keyed` means a key in the path.
         let takes_key = *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none();
         let has_statuses = !settings.statuses.is_empty();
         let mut operation = operation(endpoint, has_statuses, takes_key, &mut components);

@@ -250,7 +250,7 @@ pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> 
     let lent = lent(common, method);
     let result = converted(common, method, split, &quote!(#call #wait));
     // `assertions.rs` checks in a constant that the state can be shared between threads. A constant cannot name a
-    // generic state, so a generic impl, the only kind with a `codec`, has that check in its thunk.
+    // generic state, so the thunk of a generic impl (one with a `codec`) has that check instead.
     let shared_state = if common.codec.is_some() && !common.actor.is_protocol {
         assertions::shared_state(common, method)
     } else {

@@ -327,7 +327,8 @@ impl Session {
         Ok(())
     }
 
-    /// Adds the reader's credit to a stream to the peer. Only the first credit may be empty: it reports a reader.
+    /// Adds the reader's credit to an outgoing stream. Only the first credit may be empty: it shows that the peer has
+    /// begun to read.
     pub(super) fn receive_items_credit(
         &mut self,
         now: Instant,

@@ -201,8 +201,8 @@ impl Session {
             Frame::Ping => {
                 let is_usual =
                     self.keepalive.as_mut().is_none_or(|keepalive| keepalive.receive_ping(now, &self.limits));
-                // A pong confirms this node's casts, so it sends a ping of its own. On a quiet connection it might
-                // never do so otherwise, because the peer may always be the first to ping.
+                // This node needs a pong to confirm its casts, so it sends a ping of its own. On a quiet connection it
+                // might never ping otherwise, because the peer may always be the first to ping.
                 if self.unconfirmed.has_casts_on_first_stream() {
                     self.measure_round_trip(now);
                 }

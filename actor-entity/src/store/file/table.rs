@@ -444,7 +444,7 @@ impl RowTable {
             }
             Some(())
         })?;
-        // The removals go with the segment. A `Floor` entry keeps the highest epoch of the removed rows.
+        // The removals are dropped with the segment. A `Floor` entry keeps the highest epoch of the removed rows.
         if has_removals {
             live.push(LogEntry::floor(self.index.removed()));
         }

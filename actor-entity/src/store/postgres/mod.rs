@@ -187,7 +187,8 @@ impl PostgresStore {
     }
 
     /// Runs a statement that locks the rows of `ids`. `others` are its parameters from the fourth on.
-    /// Returns pairs of numbers. A claim returns rows with their epochs, and other statements a bit set for `chosen`.
+    /// For a claim, each returned pair is a row's number and its epoch. For other statements, the pairs form a bit set
+    /// of rows, which `chosen` reads.
     async fn write(
         &self,
         statement: &str,

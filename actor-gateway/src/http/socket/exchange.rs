@@ -169,8 +169,8 @@ pub(super) struct OutgoingMessage {
 }
 
 impl Exchange {
-    /// Begins a request on a task of its own. It holds a clone of `calls` until its answer is complete or its stream
-    /// begins, so the socket counts its calls by the references to `calls`.
+    /// Begins a request on a task of its own. The exchange holds a clone of `calls` until its answer is complete or its
+    /// stream begins. The socket counts its open calls by these clones.
     pub(super) fn begin(
         handshake: &Handshake,
         (id, post): (u64, PostRequest),
