@@ -81,7 +81,11 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
         A::act(&actor, Some(End::Link), &other).await;
     }
     send_backlog(books, &actor);
-    let waiting_call = plan.has_no_timeout.then(|| tokio::spawn(A::ping(actor.clone())));
+    let mut waiting_call = plan.has_no_timeout.then(|| tokio::spawn(A::ping(actor.clone())));
+    // The call has a reference of its own, so inputs go on until it is answered. This end can begin only then.
+    if let Some(call) = waiting_call.take_if(|_| plan.end == End::LastReference) {
+        timeout(LONG, call).await.map_err(|_| "a call without a timeout was not answered")?.unwrap();
+    }
 
     let began = Instant::now();
     let time_max = time_max(books);
