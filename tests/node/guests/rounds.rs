@@ -9,7 +9,10 @@ use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::{Scene, Shelf};
-use crate::cycles::{Holder, LONG, SOON, Subject};
+use crate::{
+    cycles::{Holder, LONG, SOON, Subject},
+    support::Worker,
+};
 
 /// The holders are numbered: first the nodes behind the server, then the server, and then its guests.
 const SERVER: usize = 3;
@@ -96,6 +99,11 @@ impl Rounds {
         let sender = &self.holders[from];
         let receiver = &self.holders[to];
         if kind == 0 && to <= SERVER && subject.is_alive() {
+            // A node forgets an actor with its last reference, which is a moment before the state is dropped.
+            if let Err(error) = receiver.node.resolve::<Worker>(&subject.id) {
+                assert!(holders.values().all(|keeps_alive| !keeps_alive), "{error}, despite {holders:?}");
+                return;
+            }
             receiver.resolve(subject.id).await;
             holders.entry(to).or_insert(false);
             return;
