@@ -82,7 +82,7 @@ impl InputCalls {
 }
 
 /// If the actor has no references, pauses its inputs until the jobs that are queued now have run. Called by its
-/// activity, when the call of an input ends.
+/// activity, when the call of an input ends, or in a cloned server before it begins.
 #[cold]
 pub(crate) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: MethodKind) {
     // The activity has one reference, and `Interleaving` another one.

@@ -199,7 +199,7 @@ pub(crate) fn failed(error: SystemError) -> Replying {
 
 impl Sending {
     /// Takes the request back if it waits for room on its connection, and returns `true` then.
-    /// A forwarder does this when its actor is lost, so that the request can wait until an actor is found again.
+    /// A service's forwarder does this when its actor is lost, so that the request can go to the next one.
     pub(crate) fn withdraw(&mut self) -> bool {
         match self {
             Self::Call { pending, .. } => pending.withdraw(),
@@ -290,7 +290,7 @@ fn decode_own(
     decode_here(&mut streams, &context, || decode(body, |body| result.decode(is_value, body, &context)))
 }
 
-/// Decodes a reply. No bytes may be left over, except the list of the reply's streams, which follows its last value.
+/// Decodes a reply. No bytes may be left over, except a list of streams after its last value.
 ///
 /// This runs the user's `Deserialize` impl on data from a peer. If the impl panics, the reply counts as bad, and the
 /// caller does not panic.

@@ -204,8 +204,8 @@ impl<S: ActorSystem> ClonerActivity<S> {
             }
             return self.marks.push_back((self.next_number, job));
         } else if purpose == Purpose::Input && self.calls.are_all_inputs() {
-            // Only the server's own inputs (streams, futures and timers) are calling it. If it has no references left,
-            // they have to pause: calls that overlap would keep it from becoming idle, and so from ending.
+            // All running calls come from the server's own inputs (streams, futures and timers). If it has no references
+            // left, they have to pause: calls that overlap would keep it from becoming idle, and so from ending.
             // `Shared` makes the check expect two references to the front, which is what this activity has.
             pause_if_abandoned(front, MethodKind::Shared);
         }
