@@ -82,8 +82,12 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
     }
     send_backlog(books, &actor);
     let mut waiting_call = plan.has_no_timeout.then(|| tokio::spawn(A::ping(actor.clone())));
-    // The call has a reference of its own, so inputs go on until it is answered. This end can begin only then.
-    if let Some(call) = waiting_call.take_if(|_| plan.end == End::LastReference) {
+    let mut actor = Some(actor);
+    if plan.end == End::LastReference
+        && let Some(call) = waiting_call.take()
+    {
+        // This leaves the last reference to the call. Inputs go on until it is answered, so the end is timed from then.
+        actor = None;
         timeout(LONG, call).await.map_err(|_| "a call without a timeout was not answered")?.unwrap();
     }
 
@@ -91,9 +95,10 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
     let time_max = time_max(books);
     let lives = books.counts().lives.len();
     let mut node = Some(node);
-    let mut actor = Some(actor);
     let ends = async {
-        end(books, &mut node, &mut actor, &other).await;
+        if actor.is_some() {
+            end(books, &mut node, &mut actor, &other).await;
+        }
         match &mut ended {
             Some(ended) => {
                 if ended.await == Terminated::Panicked && plan.resumes {
