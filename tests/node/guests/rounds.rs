@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use actor_testkit::Network;
 use actor_wire::split_mix;
-use distributed_actor::{ActorRef, Node};
+use distributed_actor::{ActorRef, Node, SystemError};
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
@@ -43,7 +43,7 @@ impl Rounds {
     pub(super) async fn step(&mut self, seed: u64) {
         self.check(seed);
         for _ in 0..6 {
-            self.change().await;
+            self.change(seed).await;
         }
         if self.draw(4) == 0 {
             let one = self.draw(SERVER);
@@ -81,7 +81,7 @@ impl Rounds {
         }
     }
 
-    async fn change(&mut self) {
+    async fn change(&mut self, seed: u64) {
         let held: Vec<_> = (0..self.subjects.len()).filter(|place| !self.subjects[*place].1.is_empty()).collect();
         if held.len() < SUBJECTS_MAX {
             let home = self.draw(SERVER + 1);
@@ -99,9 +99,11 @@ impl Rounds {
         let sender = &self.holders[from];
         let receiver = &self.holders[to];
         if kind == 0 && to <= SERVER && subject.is_alive() {
-            // A node forgets an actor with its last reference, which is a moment before the state is dropped.
+            // On its own node, an id stops resolving when the last reference is dropped. The state ends a moment later.
             if let Err(error) = receiver.node.resolve::<Worker>(&subject.id) {
-                assert!(holders.values().all(|keeps_alive| !keeps_alive), "{error}, despite {holders:?}");
+                assert!(matches!(error, SystemError::UnknownActor { .. }), "seed {seed}: {error}");
+                assert_eq!(subject.id.node(), receiver.node.id(), "seed {seed}: {error}");
+                assert!(holders.values().all(|keeps_alive| !keeps_alive), "seed {seed}: {error}, despite {holders:?}");
                 return;
             }
             receiver.resolve(subject.id).await;
