@@ -60,6 +60,11 @@ fn lowered_pauses_keep_dials_bounded() {
     check_with([300_327, 400_282, 400_519, 400_589], settings::draw, rules::check);
 }
 
+#[test]
+fn a_long_dial_for_a_crashed_server_behind_a_load_balancer_ends() {
+    check_with([1_599_188_761], settings::draw, rules::check);
+}
+
 fn check(seeds: impl IntoIterator<Item = u64>) {
     check_with(seeds, |_| Default::default(), rules::check);
 }

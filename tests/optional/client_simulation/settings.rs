@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use distributed_actor::Limits;
 
-use super::plan::{Event, MS, Plan, Traffic, one_of};
+use super::plan::{Event, MS, Plan, Traffic, Way, one_of};
 use crate::random::Random;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -153,6 +153,17 @@ pub(super) fn dial_factor(limits: &Limits) -> usize {
     let for_first = if limits.backoff_min < 10 * MS { 2 } else { 1 };
     let for_longest = 500_u128.div_ceil(limits.backoff_max.as_millis()) as usize;
     for_first * for_longest
+}
+
+/// Returns how much longer than with the default limits one dial may take. That is zero unless `dial_time_max` is raised.
+pub(super) fn extra_dial_time(plan: &Plan, limits: &Limits) -> Duration {
+    if plan.way != Way::Balancer {
+        return Duration::ZERO;
+    }
+    // A dial seeks its node behind a load balancer with up to 64 connections, one after the other.
+    let round_trip = 2 * plan.latencies[0].max(plan.latencies[1]);
+    let dial_time = limits.effective().dial_time_max.min(64 * round_trip);
+    dial_time.saturating_sub(Limits::default().dial_time_max)
 }
 
 /// Returns the limits that differ from their defaults, as text.

@@ -101,7 +101,7 @@ pub(super) async fn run(world: &World) -> History {
     let mut idle_attempts = 0;
     let mut idle_open = 0;
     if !plan.leaves_early {
-        sleep(RECOVERY_TIME).await;
+        sleep(RECOVERY_TIME + settings::extra_dial_time(plan, &world.limits_of_client)).await;
         let before = world.switch.wiring().attempts;
         sleep(LONG_TIMEOUT).await;
         idle_attempts = world.switch.wiring().attempts - before;
