@@ -18,12 +18,15 @@ mod switch;
 #[path = "../support/tab.rs"]
 mod tab;
 
+mod all_transports;
 mod client_simulation;
 mod contract_protobuf;
 mod end_simulation;
 mod ending_entities;
+mod execution;
 mod finding_entities;
 mod frozen_owner;
+mod group_balance;
 mod guest_entities;
 mod guest_references;
 mod guide_system;
@@ -32,22 +35,19 @@ mod limits;
 mod macro_errors;
 mod moving_entities;
 mod nats;
-mod owned;
+mod owned_resources;
 mod peer;
 mod processes;
 mod quic;
-mod shares;
 mod slow_parts;
 mod standalone;
 mod stop_always;
 mod stopping_entities;
 mod tls;
-mod together;
 mod types;
 #[cfg(unix)]
 mod unix;
 mod user_entities;
-mod ways;
 mod websocket;
 mod zoo;
 

@@ -6,11 +6,11 @@ mod errors;
 mod identity;
 mod limits;
 mod model;
+mod pending_requests;
+mod reference_cycles;
 mod rights;
-mod rounds;
 mod simulated;
 mod users;
-mod waiting;
 
 use std::time::Duration;
 

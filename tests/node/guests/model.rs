@@ -23,7 +23,7 @@ async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
         let guests = [scene.guest().await, scene.guest().await, scene.guest().await];
         // The server keeps all carts alive. The model says which guest holds each of them.
         let mut carts: Vec<(ActorRef<Shelf>, Option<Holder>)> = Vec::new();
-        let mut rounds = super::rounds::Rounds::begin(&scene, &guests, seed).await;
+        let mut rounds = super::reference_cycles::Rounds::begin(&scene, &guests, seed).await;
         for step in 0..60 {
             let random = split_mix(seed.wrapping_mul(1000).wrapping_add(step)) as usize;
             let number = random % 3;

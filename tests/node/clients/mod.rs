@@ -2,14 +2,14 @@
 
 mod closures;
 mod connecting;
-mod counting;
 mod draining;
-mod dropping;
-mod finding;
-mod given;
+mod given_connections;
 mod ledger;
 mod reconnecting;
 mod serial_line;
+mod server_affinity;
+mod server_search;
 mod service_references;
 mod services;
-mod staying;
+mod statistics;
+mod stream_release;
