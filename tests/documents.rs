@@ -6,9 +6,11 @@ include!("support/pages.rs");
 
 pages! {
     readme: "../README.md";
+    access: "../docs/access.md";
     actors: "../docs/actors.md";
     calls: "../docs/calls.md";
     coming_from: "../docs/coming-from.md";
+    connections: "../docs/connections.md";
     the_macro: "../docs/macro.md";
     protocols: "../docs/protocols.md";
     start: "../docs/start.md";
