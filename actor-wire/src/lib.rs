@@ -9,6 +9,8 @@
 mod clock;
 mod future;
 mod hash;
+#[doc(hidden)]
+pub mod input;
 mod lock;
 mod log;
 mod panics;

@@ -1,0 +1,13 @@
+//! Reads what operators provide: keys, certificates, tokens and exports, as editors and shells save them.
+//!
+//! Transports, stores and the gateway share this code. Input is read whole or refused, and no error quotes it.
+
+#[cfg(feature = "pem")]
+mod item;
+#[cfg(feature = "pem")]
+pub mod pem;
+#[cfg(feature = "pem")]
+mod scan;
+mod text;
+
+pub use self::text::{decode, is_key_material, shown_path, stray_characters, trim, unquote};
