@@ -2,14 +2,19 @@
 
 use std::{fmt, path::Path, sync::Arc};
 
+use actor_wire::input::{
+    pem::{self, PemError},
+    shown_path,
+};
 use webpki::EndEntityCert;
 
 use crate::{
     CertificateError,
     crypto::rustls::{
         RootCertStore,
-        pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer, pem::PemObject},
+        pki_types::{CertificateDer, PrivateKeyDer},
     },
+    revocations::RevocationList,
     spiffe::trust_domain,
 };
 
@@ -17,6 +22,13 @@ use crate::{
 ///
 /// For `tls`, `wss` and `quic`, the subject alternative names of the certificate must contain the node's name and the
 /// host names of its addresses. Its extended key usage must allow both servers and clients.
+///
+/// # Formats
+/// Certificates, keys and revocation lists may be in PEM or DER, and files may be joined. Byte order marks, UTF-16, and
+/// spaces or `\n` in place of line breaks do no harm. Comments are skipped, and so are blocks that `#` comments out.
+///
+/// A truncated or damaged block is an error. So are an encrypted key, PKCS #7 and PKCS #12. Of several keys, the first
+/// one is used. No error quotes the input.
 pub struct Identity {
     pub(crate) chain: Vec<CertificateDer<'static>>,
     pub(crate) key: PrivateKeyDer<'static>,
@@ -31,8 +43,7 @@ impl Identity {
     /// If one of them cannot be read.
     pub fn from_pem(chain: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Result<Self, CertificateError> {
         let chain = certificates(chain.as_ref())?;
-        let key = PrivateKeyDer::from_pem_slice(key.as_ref())
-            .map_err(|error| CertificateError::Pem { what: "private key", why: error.to_string() })?;
+        let key = private_key(key.as_ref())?;
         let names = chain.first().map(|certificate| names(certificate)).unwrap_or_default();
         Ok(Self { chain, key, names })
     }
@@ -70,12 +81,15 @@ impl fmt::Debug for Identity {
 #[derive(Debug, Clone)]
 pub struct Trust {
     pub(crate) roots: Arc<RootCertStore>,
-    pub(crate) revoked: Vec<CertificateRevocationListDer<'static>>,
+    pub(crate) revoked: Vec<RevocationList>,
     pub(crate) enforces_dates: bool,
 }
 
 impl Trust {
     /// Trusts the authorities whose certificates are in a PEM text. A cluster usually has one authority.
+    ///
+    /// [Other formats](Identity#formats) are read, too. Revocation lists in the text apply as with
+    /// [`with_revocations`](Self::with_revocations).
     ///
     /// # Errors
     /// If there is none, or one cannot be read.
@@ -84,7 +98,11 @@ impl Trust {
         for authority in certificates(authorities.as_ref())? {
             roots.add(authority).map_err(|error| CertificateError::Unusable(error.to_string()))?;
         }
-        Ok(Self { roots: Arc::new(roots), revoked: Vec::new(), enforces_dates: false })
+        let trust = Self { roots: Arc::new(roots), revoked: Vec::new(), enforces_dates: false };
+        match pem::revocation_lists(authorities.as_ref()) {
+            Err(PemError::Missing { .. }) => Ok(trust),
+            lists => trust.with_lists(lists),
+        }
     }
 
     /// Trusts the authorities in a PEM file. Later changes to the file have no effect: see
@@ -96,20 +114,20 @@ impl Trust {
         Self::from_pem(read(authorities.as_ref())?)
     }
 
-    /// Refuses the certificates on these revocation lists (CRLs, in PEM).
+    /// Refuses the certificates on these revocation lists (CRLs), in [PEM or DER](Identity#formats).
     ///
     /// A list applies to the certificates that its own authority has issued. If an authority has no list, none of its
     /// certificates count as revoked. The expiry dates of lists are ignored, unless
     /// [`enforce_revocation_dates`](Self::enforce_revocation_dates) is set.
     ///
+    /// A newer list of an authority replaces an older one, in whichever order or call they are given. Both count if their
+    /// dates and numbers do not tell which is newer, if the newer one is dated in the future, or if they cover different
+    /// distribution points.
+    ///
     /// # Errors
-    /// If a list cannot be read.
-    pub fn with_revocations(mut self, lists: impl AsRef<[u8]>) -> Result<Self, CertificateError> {
-        for list in CertificateRevocationListDer::pem_slice_iter(lists.as_ref()) {
-            let what = "certificate revocation list";
-            self.revoked.push(list.map_err(|error| CertificateError::Pem { what, why: error.to_string() })?);
-        }
-        Ok(self)
+    /// If there is no list, or one cannot be read. Lists of version 1, delta lists and indirect lists are not supported.
+    pub fn with_revocations(self, lists: impl AsRef<[u8]>) -> Result<Self, CertificateError> {
+        self.with_lists(pem::revocation_lists(lists.as_ref()))
     }
 
     /// Enforces the expiry dates (`nextUpdate`) of revocation lists.
@@ -124,13 +142,20 @@ impl Trust {
         self
     }
 
-    /// Refuses the certificates on the revocation lists in a PEM file, like
-    /// `with_revocations`.
+    /// Refuses the certificates on the revocation lists in a file, like [`with_revocations`](Self::with_revocations).
     ///
     /// # Errors
-    /// If the file cannot be read.
+    /// If the file cannot be read, or contains no list.
     pub fn with_revocations_file(self, lists: impl AsRef<Path>) -> Result<Self, CertificateError> {
         self.with_revocations(read(lists.as_ref())?)
+    }
+
+    fn with_lists(mut self, lists: Result<Vec<Vec<u8>>, PemError>) -> Result<Self, CertificateError> {
+        let lists = lists.map_err(|error| unreadable("certificate revocation list", error))?;
+        for list in lists {
+            self.revoked.push(RevocationList::new(&list)?);
+        }
+        Ok(self)
     }
 }
 
@@ -146,16 +171,18 @@ pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
     certificate.valid_dns_names().chain(id).map(str::to_owned).collect()
 }
 
-pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
-    let wrong = |why: String| CertificateError::Pem { what: "certificate", why };
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    match all {
-        Ok(certificates) if certificates.is_empty() => Err(wrong("there is none".into())),
-        Ok(certificates) => Ok(certificates),
-        Err(error) => Err(wrong(error.to_string())),
-    }
+pub(crate) fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
+    pem::certificates(file).map_err(|error| unreadable("certificate", error))
+}
+
+pub(crate) fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, CertificateError> {
+    pem::private_key(file).map_err(|error| unreadable("private key", error))
+}
+
+fn unreadable(what: &'static str, error: PemError) -> CertificateError {
+    CertificateError::Pem { what, why: error.to_string() }
 }
 
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CertificateError> {
-    std::fs::read(path).map_err(|error| CertificateError::File { path: path.to_owned(), error })
+    std::fs::read(path).map_err(|error| CertificateError::File { path: shown_path(path).to_owned(), error })
 }

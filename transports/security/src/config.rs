@@ -18,11 +18,12 @@ use crate::{
         rustls::{
             ClientConfig, ServerConfig,
             client::{Resumption, WebPkiServerVerifier},
-            server::WebPkiClientVerifier,
+            server::{WebPkiClientVerifier, danger::ClientCertVerifier},
             version::TLS13,
         },
     },
     files::WatchedFiles,
+    revocations::{ListDer, RevocationList, Verifiers},
     spiffe::SpiffeServers,
     verifier::Verifier,
 };
@@ -62,6 +63,8 @@ pub struct Tls {
 struct State {
     identity: Option<Identity>,
     trust: Trust,
+    /// The lists from `set_trust`. A renewal of the files must not let their certificates in again.
+    given_lists: Vec<RevocationList>,
     takes_anonymous: bool,
     spiffe: SpiffeServers,
     current: Arc<Current>,
@@ -149,7 +152,7 @@ impl Tls {
         let spiffe = SpiffeServers::default();
         let takes_anonymous = false;
         let current = Arc::new(Current::new(identity.as_ref(), &trust, takes_anonymous, &spiffe)?);
-        let state = State { identity, trust, takes_anonymous, spiffe, current };
+        let state = State { identity, trust, given_lists: Vec::new(), takes_anonymous, spiffe, current };
         Ok(Self { shared: Arc::new(RwLock::new(state)), files: None })
     }
 
@@ -206,10 +209,16 @@ impl Tls {
     /// Replaces the trusted authorities and revocation lists from the next connection on, without a restart. Existing
     /// sessions continue.
     ///
+    /// With [`mutual_from_files`](Self::mutual_from_files), the next renewal of the files replaces the authorities again.
+    /// The revocation lists stay.
+    ///
     /// # Errors
     /// If the certificates cannot be used. The old ones then stay in use.
     pub fn set_trust(&self, trust: Trust) -> Result<(), CertificateError> {
-        self.change(|state| state.trust = trust)
+        self.change(|state| {
+            state.given_lists = trust.revoked.clone();
+            state.trust = trust;
+        })
     }
 
     /// Returns the DNS names and the SPIFFE ID in the node's certificate. Empty if it has none.
@@ -286,7 +295,8 @@ impl Tls {
         let renewed = match files.load() {
             Ok((identity, trust)) => self.change(|state| {
                 state.identity = identity;
-                state.trust = trust;
+                state.trust = Trust { enforces_dates: state.trust.enforces_dates, ..trust };
+                state.trust.revoked.extend_from_slice(&state.given_lists);
             }),
             Err(error) => Err(unusable(error)),
         };
@@ -316,7 +326,7 @@ impl Current {
     ) -> Result<Self, CertificateError> {
         let own_names = identity.map(|identity| identity.names().to_vec()).unwrap_or_default();
         let verifier = Verifier {
-            usual: verifier(trust)?,
+            usual: Arc::new(Verifiers::new(&trust.revoked, |lists| server_verifier(trust, lists))?),
             own_names,
             spiffe: spiffe.clone(),
             target: None,
@@ -351,11 +361,10 @@ impl<C: Clone> Configs<C> {
 }
 
 /// Returns rustls's own verifier of servers, for these authorities and revocation lists.
-fn verifier(trust: &Trust) -> Result<Arc<WebPkiServerVerifier>, CertificateError> {
-    let mut verifier = WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider());
-    if !trust.revoked.is_empty() {
-        verifier = verifier.with_crls(trust.revoked.clone()).allow_unknown_revocation_status();
-    }
+fn server_verifier(trust: &Trust, lists: Vec<ListDer>) -> Result<Arc<WebPkiServerVerifier>, CertificateError> {
+    let mut verifier = WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider())
+        .with_crls(lists)
+        .allow_unknown_revocation_status();
     if trust.enforces_dates {
         verifier = verifier.enforce_revocation_expiration();
     }
@@ -379,26 +388,33 @@ fn client(identity: Option<&Identity>, verifier: Verifier) -> Result<ClientConfi
 }
 
 fn server(identity: &Identity, trust: &Trust, takes_anonymous: bool) -> Result<ServerConfig, CertificateError> {
-    let mut verifier = WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider());
-    if !trust.revoked.is_empty() {
-        verifier = verifier.with_crls(trust.revoked.clone()).allow_unknown_revocation_status();
-    }
+    let verifiers = Verifiers::new(&trust.revoked, |lists| client_verifier(trust, lists, takes_anonymous))?;
+    let mut config = ServerConfig::builder_with_provider(provider())
+        .with_protocol_versions(&[&TLS13])
+        .map_err(unusable)?
+        .with_client_cert_verifier(Arc::new(verifiers))
+        .with_single_cert(identity.chain.clone(), identity.key.clone_key())
+        .map_err(unusable)?;
+    // Resumed sessions would skip the verification of certificates.
+    config.send_tls13_tickets = 0;
+    Ok(config)
+}
+
+fn client_verifier(
+    trust: &Trust,
+    lists: Vec<ListDer>,
+    takes_anonymous: bool,
+) -> Result<Arc<dyn ClientCertVerifier>, CertificateError> {
+    let mut verifier = WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider())
+        .with_crls(lists)
+        .allow_unknown_revocation_status();
     if trust.enforces_dates {
         verifier = verifier.enforce_revocation_expiration();
     }
     if takes_anonymous {
         verifier = verifier.allow_unauthenticated();
     }
-    let verifier = verifier.build().map_err(unusable)?;
-    let mut config = ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&TLS13])
-        .map_err(unusable)?
-        .with_client_cert_verifier(verifier)
-        .with_single_cert(identity.chain.clone(), identity.key.clone_key())
-        .map_err(unusable)?;
-    // Resumed sessions would skip the verification of certificates.
-    config.send_tls13_tickets = 0;
-    Ok(config)
+    verifier.build().map_err(unusable)
 }
 
 fn unusable(error: impl fmt::Display) -> CertificateError {

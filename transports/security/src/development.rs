@@ -2,13 +2,14 @@
 
 use std::{fs, io::Write, path::Path};
 
+use actor_wire::input::decode;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
 };
 
 use crate::{
     CertificateError, Identity, Tls, Trust,
-    certificates::{certificates, read},
+    certificates::{certificates, private_key, read},
 };
 
 const CERTIFICATE_FILE: &str = "ca.pem";
@@ -70,10 +71,11 @@ impl DevelopmentCa {
     /// # Ok::<(), CertificateError>(())
     /// ```
     pub fn load(directory: impl AsRef<Path>) -> Result<Self, CertificateError> {
-        let text = |file: &str| Ok(String::from_utf8_lossy(&read(&directory.as_ref().join(file))?).into_owned());
-        let certificate = text(CERTIFICATE_FILE)?;
-        let key = text(KEY_FILE)?;
-        let key = KeyPair::from_pem(&key)
+        let certificate = read(&directory.as_ref().join(CERTIFICATE_FILE))?;
+        // A comment may be in any encoding.
+        let certificate = decode(&certificate).unwrap_or_else(|_| String::from_utf8_lossy(&certificate).into_owned());
+        let key = private_key(&read(&directory.as_ref().join(KEY_FILE))?)?;
+        let key = KeyPair::try_from(&key)
             .map_err(|error| CertificateError::Pem { what: "private key", why: error.to_string() })?;
         let public = key.public_key_raw();
         let belongs = |certificate: &[u8]| certificate.windows(public.len()).any(|part| part == public);

@@ -14,12 +14,12 @@ pub enum CertificateError {
         /// The error of the operating system.
         error: std::io::Error,
     },
-    /// The text is not PEM, or contains something else.
+    /// The text is damaged, is neither PEM nor DER, or contains something else.
     #[error("no {what} could be read from the PEM text: {why}")]
     Pem {
         /// The expected content.
         what: &'static str,
-        /// The reason.
+        /// The reason, which never quotes the text.
         why: String,
     },
     /// The certificates can be read, but not used.

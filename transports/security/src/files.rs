@@ -34,9 +34,6 @@ impl WatchedFiles {
         let mut trust = parse(&self.files.authorities, Trust::from_pem).map_err(TlsFilesError::Authorities)?;
         if let Some(path) = &self.files.revocations {
             trust = parse(path, |lists| trust.with_revocations(lists)).map_err(TlsFilesError::Revocations)?;
-            if trust.revoked.is_empty() {
-                return Err(TlsFilesError::Revocations(format!("{} contains no revocation list", path.display())));
-            }
         }
         Ok((identity, trust))
     }
@@ -63,10 +60,6 @@ fn identity(chain: &Path, key: &Path) -> Result<Identity, TlsFilesError> {
 
 /// Reads a file and parses it. The error names the file.
 fn parse<T>(path: &Path, parse: impl FnOnce(Vec<u8>) -> Result<T, CertificateError>) -> Result<T, String> {
-    // The text may be a private key, which must not get into a log.
-    if path.to_string_lossy().contains("-----BEGIN") {
-        return Err("expected the path of a file, found PEM text".into());
-    }
     let pem = read(path).map_err(|error| error.to_string())?;
     parse(pem).map_err(|error| format!("{}: {error}", path.display()))
 }

@@ -15,6 +15,7 @@ mod error;
 mod files;
 mod host;
 mod refusal;
+mod revocations;
 mod spiffe;
 mod stream;
 mod verifier;

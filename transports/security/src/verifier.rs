@@ -1,4 +1,4 @@
-//! Verifies the certificates of servers.
+//! Verifies the certificates of servers and clients.
 
 use std::sync::Arc;
 
@@ -7,21 +7,23 @@ use actor_transport::DialTarget;
 use crate::{
     certificates::names,
     crypto::rustls::{
-        CertificateError, DigitallySignedStruct, Error, SignatureScheme,
+        CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme,
         client::{
             WebPkiServerVerifier,
             danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         },
         pki_types::{CertificateDer, ServerName, UnixTime},
+        server::danger::{ClientCertVerified, ClientCertVerifier},
     },
+    revocations::Verifiers,
     spiffe::SpiffeServers,
 };
 
 /// Verifies a certificate as usual, except that the server may prove its identity by another name than its host's.
 #[derive(Debug, Clone)]
 pub(crate) struct Verifier {
-    /// rustls's own verifier, which accepts only the name of the dialed host.
-    pub(crate) usual: Arc<WebPkiServerVerifier>,
+    /// rustls's own verifiers, which accept only the name of the dialed host.
+    pub(crate) usual: Arc<Verifiers<WebPkiServerVerifier>>,
     pub(crate) own_names: Vec<String>,
     pub(crate) spiffe: SpiffeServers,
     pub(crate) target: Option<DialTarget>,
@@ -46,16 +48,18 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let verify = |host: &ServerName<'_>| self.usual.verify_server_cert(certificate, intermediates, host, ocsp, now);
-        match verify(host) {
-            // rustls checks the name last: the issuer, dates, usage and revocations have passed.
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.accepts(&names(certificate)) || self.other_hosts.iter().any(|host| verify(host).is_ok()) => {
-                Ok(ServerCertVerified::assertion())
+        self.usual.verify(|usual| {
+            let verify = |host: &ServerName<'_>| usual.verify_server_cert(certificate, intermediates, host, ocsp, now);
+            match verify(host) {
+                // rustls checks the name last: the issuer, dates, usage and revocations have passed.
+                Err(Error::InvalidCertificate(
+                    CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+                )) if self.accepts(&names(certificate)) || self.other_hosts.iter().any(|host| verify(host).is_ok()) => {
+                    Ok(ServerCertVerified::assertion())
+                }
+                verified => verified,
             }
-            verified => verified,
-        }
+        })
     }
 
     fn verify_tls12_signature(
@@ -64,7 +68,7 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls12_signature(message, certificate, signature)
+        self.usual.main.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -73,10 +77,51 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, certificate, signature)
+        self.usual.main.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.supported_verify_schemes()
+        self.usual.main.supported_verify_schemes()
+    }
+}
+
+impl ClientCertVerifier for Verifiers<dyn ClientCertVerifier> {
+    fn verify_client_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        self.verify(|usual| usual.verify_client_cert(certificate, intermediates, now))
+    }
+
+    fn client_auth_mandatory(&self) -> bool {
+        self.main.client_auth_mandatory()
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        self.main.root_hint_subjects()
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.main.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.main.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.main.supported_verify_schemes()
     }
 }
