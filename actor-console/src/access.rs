@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
+use actor_wire::input::stray_characters;
 use hyper::{
     HeaderMap,
     header::{AUTHORIZATION, HOST, HeaderName, ORIGIN},
@@ -39,6 +40,21 @@ pub(crate) enum Refusal {
 impl Access {
     pub(crate) fn has_token(&self) -> bool {
         self.token.is_some()
+    }
+
+    /// Checks that clients can send the token in a header.
+    pub(crate) fn check_own_token(&self) -> Result<(), &'static str> {
+        let Some(token) = &self.token else { return Ok(()) };
+        if token.is_empty() {
+            return Err("the token is empty, except for white space");
+        }
+        if !token.bytes().all(|byte| matches!(byte, b' '..=b'~' | b'\t')) {
+            return Err("the token must be one line of printable ASCII");
+        }
+        if let Some(stray) = stray_characters(token) {
+            tracing::warn!("the console's token {stray}, which clients must send, too");
+        }
+        Ok(())
     }
 
     /// Checks the host name in a request, against DNS rebinding.

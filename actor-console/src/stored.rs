@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use actor_transport::Node;
+use actor_wire::input::decode;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::{Method, Request, StatusCode, body::Incoming};
 use percent_encoding::percent_decode_str;
@@ -110,7 +111,7 @@ fn check_method(permissions: Permissions, method: &Method) -> Result<(), TextRes
 /// Reads the body of an import, within the limits on its length and its time.
 async fn text(body: Incoming) -> Result<String, TextResponse> {
     match timeout(BODY_TIME_MAX, Limited::new(body, BODY_LENGTH_MAX).collect()).await {
-        Ok(Ok(body)) => String::from_utf8(body.to_bytes().into()).map_err(|_| bad("the body is not UTF-8")),
+        Ok(Ok(body)) => decode(&body.to_bytes()).map_err(|_| bad("the body is not UTF-8")),
         Ok(Err(failed)) if failed.is::<LengthLimitError>() => {
             Err(error(StatusCode::PAYLOAD_TOO_LARGE, &format!("the body is longer than {BODY_LENGTH_MAX} bytes")))
         }

@@ -245,10 +245,13 @@ impl Gateway {
 
     /// Serves only clients that send this token, as `Authorization: Bearer <token>`. If you add several, any of them will do.
     ///
+    /// White space and a byte order mark around the token are ignored, so it can come straight from a file. Quotes are a
+    /// part of it, and cause a warning.
+    ///
     /// A token that travels without encryption can be read on its way.
     #[must_use]
     pub fn bearer_token(mut self, token: impl Into<String>) -> Self {
-        self.settings.access.tokens.push(token.into().into());
+        self.settings.access.add_token(&token.into());
         self
     }
 

@@ -3,10 +3,11 @@
 use std::{
     error::Error,
     fs,
-    io::{self, BufWriter, ErrorKind, Write},
+    io::{self, BufWriter, ErrorKind, Read, Write},
 };
 
 use actor_transport::Node;
+use actor_wire::input::decode;
 
 /// A command about the entities of one type.
 pub(super) struct Command<'a> {
@@ -64,10 +65,7 @@ impl<'a> Command<'a> {
                 written = writeln!(out, "{}", without_controls(&json));
             }
             Action::Import { key, file } => {
-                let json = match file {
-                    Some(file) => fs::read_to_string(file),
-                    None => io::read_to_string(io::stdin()),
-                };
+                let json = read_text(file);
                 let json = json.map_err(|error| format!("cannot read {}: {error}", file.unwrap_or("the input")))?;
                 entities.import(key, &json).await?;
                 written = writeln!(out, "imported {}", name(key));
@@ -106,6 +104,16 @@ impl<'a> Command<'a> {
             _ => Ok(()),
         }
     }
+}
+
+/// Reads a file, or else the standard input.
+fn read_text(file: Option<&str>) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    match file {
+        Some(file) => fs::File::open(file)?.read_to_end(&mut bytes)?,
+        None => io::stdin().read_to_end(&mut bytes)?,
+    };
+    decode(&bytes).map_err(io::Error::other)
 }
 
 /// Returns a key as it is, or quoted if it has control characters. A key that begins with a quote is quoted, too, so

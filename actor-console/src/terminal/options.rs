@@ -56,6 +56,10 @@ pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Bo
             rest.extend(arguments);
             break;
         }
+        // PEM begins with dashes, and the error for an unknown option would quote it.
+        if argument.starts_with("-----") {
+            return Err("expected an option, found PEM text; pass the path of its file".into());
+        }
         if !argument.starts_with("--") {
             rest.push(argument);
             continue;

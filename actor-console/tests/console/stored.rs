@@ -136,3 +136,15 @@ async fn entities_are_safe_from_a_console_without_permission_from_other_sites_an
     }
     assert_eq!(one.entity::<Note>("a").read().await, Ok(("kept".into(), 1)));
 }
+
+#[tokio::test]
+async fn an_export_with_a_byte_order_mark_is_imported() {
+    let [one, two] = notes(|builder| builder).await;
+    let export = "\u{feff}{\"version\": 1, \"state\": {\"text\": \"é\", \"number\": 7}}\r\n";
+    one.import_entity::<Note>("a", export).await.unwrap();
+    let console = Console::builder().allow_changing_entities().serve(&one, "127.0.0.1:0").await.unwrap();
+    assert_eq!(request_with(console.address(), &format!("PUT {}", state("b")), &[], export).await.status, 200);
+    for key in ["a", "b"] {
+        assert_eq!(two.entity::<Note>(key).read().await, Ok(("é".into(), 7)));
+    }
+}

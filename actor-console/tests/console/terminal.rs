@@ -70,7 +70,9 @@ async fn the_terminal_lists_exports_imports_and_deletes_entities_and_shows_faili
 
     let json = run(&["export", "Note", ODD_KEY]).await.unwrap();
     let file = folder.path().join("note.json");
-    std::fs::write(&file, &json).unwrap();
+    // As `>` writes it in Windows PowerShell.
+    let utf16: Vec<u8> = format!("\u{feff}{json}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::write(&file, utf16).unwrap();
     assert_eq!(run(&["import", "Note", "copy", file.to_str().unwrap()]).await.unwrap(), "imported Note \"copy\"\n");
     let mut piped = Command::new(env!("CARGO_BIN_EXE_actor-console"));
     piped.args([two.address().as_str(), "import", "Note", "piped"]).stdin(Stdio::piped()).stdout(Stdio::null());
@@ -88,6 +90,7 @@ async fn the_terminal_lists_exports_imports_and_deletes_entities_and_shows_faili
         (&["delete", "Note"], "usage"),
         (&["delete", "Note", "a", "b"], "usage"),
         (&["import", "Note", "a", "absent.json"], "cannot read absent.json"),
+        (&["-----BEGIN PRIVATE KEY-----"], "found PEM text"),
     ] {
         let error = run(words).await.unwrap_err();
         assert!(error.contains(cause), "{words:?}: {error}");

@@ -81,7 +81,8 @@ fn fields_of(
 /// Parses an export. The edits replace all entries of the row. If the store has no entries, they are kept inside the
 /// row instead.
 pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box<str>> {
-    let json: Json = serde_json::from_str(json).map_err(|error| format!("it is not JSON: {error}"))?;
+    let json: Json =
+        serde_json::from_str(actor_wire::input::trim(json)).map_err(|error| format!("it is not JSON: {error}"))?;
     let Json::Object(fields) = &json else { return Err("it has to be an object, as an export is".into()) };
     if json.get("damage").is_some() {
         return Err("a part of it is lost, and its open posts may be missing or finished: check it, and remove the field `damage`".into());

@@ -2,6 +2,7 @@
 
 use std::{fmt, path::PathBuf, sync::Arc};
 
+use actor_wire::input::{pem, shown_path};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, InconsistentKeys, RootCertStore, SignatureScheme,
     client::{
@@ -9,7 +10,7 @@ use rustls::{
         verify_server_cert_signed_by_trust_anchor, verify_server_name,
     },
     crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
+    pki_types::{CertificateDer, ServerName, UnixTime},
     server::ParsedCertificate,
     sign::{CertifiedKey, SingleCertAndKey},
 };
@@ -26,7 +27,7 @@ pub(crate) struct TlsOptions {
     pub(crate) verify: Verify,
 }
 
-/// Certificates or a key in the PEM format.
+/// Certificates or a key, in PEM or DER.
 #[derive(Clone)]
 pub(crate) enum Pem {
     File(PathBuf),
@@ -73,9 +74,7 @@ pub(crate) fn server_name(host: &str) -> Result<ServerName<'static>, StoreError>
 
 fn identity(chain: &Pem, key: &Pem, provider: &CryptoProvider) -> Result<SingleCertAndKey, StoreError> {
     let unusable = |why: &dyn fmt::Display| key.unusable("private key", why);
-    // The parser's errors quote the text, which is secret.
-    let der = PrivateKeyDer::from_pem_slice(&key.read("private key")?)
-        .map_err(|_| unusable(&"it has no unencrypted key in the PEM format"))?;
+    let der = pem::private_key(&key.read("private key")?).map_err(|error| unusable(&error))?;
     let signer = provider.key_provider.load_private_key(der).map_err(|error| unusable(&error))?;
     let identity = CertifiedKey::new(chain.certificates("client certificate")?, signer);
     // Other errors are left to the server, which may accept a certificate that rustls cannot parse (X.509 version 1).
@@ -87,10 +86,8 @@ fn identity(chain: &Pem, key: &Pem, provider: &CryptoProvider) -> Result<SingleC
 
 impl Pem {
     fn certificates(&self, what: &str) -> Result<Vec<CertificateDer<'static>>, StoreError> {
-        match CertificateDer::pem_slice_iter(&self.read(what)?).collect::<Result<Vec<_>, _>>() {
-            Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-            _ => Err(self.unusable(what, &"it has no valid certificate in the PEM format")),
-        }
+        let certificates = pem::certificates(&self.read(what)?);
+        certificates.map_err(|error| self.unusable(what, &format_args!("no valid certificates were read: {error}")))
     }
 
     fn read(&self, what: &str) -> Result<Vec<u8>, StoreError> {
@@ -102,7 +99,9 @@ impl Pem {
 
     fn unusable(&self, what: &str, why: &dyn fmt::Display) -> StoreError {
         match self {
-            Self::File(path) => StoreError::new(format_args!("cannot use the {what} in {}: {why}", path.display())),
+            Self::File(path) => {
+                StoreError::new(format_args!("cannot use the {what} in {}: {why}", shown_path(path).display()))
+            }
             Self::Text(_) => StoreError::new(format_args!("cannot use the {what}: {why}")),
         }
     }
@@ -111,7 +110,7 @@ impl Pem {
 impl fmt::Debug for Pem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::File(path) => path.fmt(f),
+            Self::File(path) => shown_path(path).fmt(f),
             Self::Text(_) => f.write_str(".."),
         }
     }
@@ -134,9 +133,12 @@ impl Verifier {
             _ if options.verify == Verify::Nothing => {}
             Some(pem) => {
                 named = pem.certificates("root certificates")?;
-                roots.add_parsable_certificates(named.iter().cloned());
+                let (_, skipped) = roots.add_parsable_certificates(named.iter().cloned());
                 if roots.is_empty() {
                     return Err(pem.unusable("root certificates", &"none of them can be parsed"));
+                }
+                if skipped > 0 {
+                    tracing::warn!(skipped, file = ?pem, "some root certificates cannot be parsed, and are not trusted");
                 }
             }
             None => {

@@ -180,6 +180,8 @@ async fn a_user_needs_its_password_and_the_right_to_write() {
     assert!(error.contains("needs a user and a password"), "{error}");
     let error = connect("bank:s3cret@".into()).await.unwrap_err();
     assert!(error.to_string().contains("authentication failed") && !format!("{error:?}").contains("s3cr"), "{error}");
+    let error = connect(format!("bank:{ENCODED_PASSWORD}\n@")).await.unwrap_err().to_string();
+    assert!(error.contains("the password ends with a line break"), "{error}");
     for (user, prefix) in [("reader", "bank/"), ("bank", "other/")] {
         let store = connect(format!("{user}:{ENCODED_PASSWORD}@")).await.unwrap().prefix(prefix);
         assert!(!format!("{store:?}").contains("s3cr"));

@@ -113,9 +113,10 @@ impl GrpcService {
         self
     }
 
-    /// Sends this token with each call, as `Authorization: Bearer <token>`.
+    /// Sends this token with each call, as `Authorization: Bearer <token>`. White space around it is removed.
     #[must_use]
     pub fn bearer_token(self, token: &str) -> Self {
+        let token = actor_wire::input::trim(token);
         self.header("authorization", format!("Bearer {token}"))
     }
 

@@ -2,12 +2,10 @@
 
 use std::{error::Error, sync::Arc};
 
+use actor_wire::input::pem::{self, PemError};
 use tokio_rustls::{
     TlsConnector,
-    rustls::{
-        ClientConfig, RootCertStore,
-        pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
-    },
+    rustls::{ClientConfig, RootCertStore},
 };
 
 /// Certificates and keys, in PEM.
@@ -21,9 +19,17 @@ pub(super) struct ClientTls {
 
 impl ClientTls {
     pub(super) fn connector(&self) -> Result<TlsConnector, Box<dyn Error>> {
-        let read = |pem| CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
+        let trusted = match pem::certificates(&self.trusted) {
+            _ if self.trusted.is_empty() => Vec::new(),
+            // Beside the system's roots, a program may pass an optional file that has no certificate.
+            Err(error @ PemError::Missing { .. }) if self.trusts_system => {
+                tracing::warn!(%error, "only the system's root certificates are trusted");
+                Vec::new()
+            }
+            read => read.map_err(|error| format!("the trusted certificates cannot be read: {error}"))?,
+        };
         let mut roots = RootCertStore::empty();
-        for certificate in read(&self.trusted)? {
+        for certificate in trusted {
             roots.add(certificate)?;
         }
         if self.trusts_system {
@@ -36,9 +42,8 @@ impl ClientTls {
         let config = config.with_safe_default_protocol_versions()?.with_root_certificates(roots);
         let mut config = match &self.identity {
             Some((chain, key)) => {
-                let key =
-                    PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("the key cannot be read: {error}"))?;
-                config.with_client_auth_cert(read(chain)?, key)?
+                let (chain, key) = crate::server::tls::identity(chain, key)?;
+                config.with_client_auth_cert(chain, key)?
             }
             None => config.with_no_client_auth(),
         };

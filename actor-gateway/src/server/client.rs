@@ -8,6 +8,7 @@ use std::{
 };
 
 use actor_core::{CallScope, MethodInfo, NodeId, Peer, catch_panic};
+use actor_wire::input::{stray_characters, trim};
 use axum::http::{HeaderMap, HeaderValue, Method as Verb, Request, header};
 use tonic::Code;
 
@@ -88,9 +89,21 @@ pub(crate) struct Access {
 }
 
 impl Access {
+    pub(crate) fn add_token(&mut self, token: &str) {
+        let token = trim(token);
+        if let Some(stray) = stray_characters(token) {
+            tracing::warn!("a bearer token {stray}, which clients must send, too");
+        }
+        if !token.is_ascii() || token.contains(['\r', '\n']) {
+            tracing::warn!("a bearer token has several lines or is not ASCII, so no header can carry it");
+        }
+        self.tokens.push(token.into());
+    }
+
     /// Checks the client's token.
     pub(crate) fn authenticate(&self, client: &Client) -> Result<(), Failure> {
-        let token = client.token().unwrap_or_default();
+        // A token in a query may still have the line break of its file.
+        let token = trim(client.token().unwrap_or_default());
         // All tokens are compared, so that the time does not show which one has matched.
         if self.tokens.is_empty() || self.tokens.iter().fold(false, |found, known| found | is_same(known, token)) {
             return Ok(());

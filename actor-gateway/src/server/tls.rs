@@ -4,6 +4,8 @@
 use std::sync::{Arc, PoisonError, RwLock};
 
 #[cfg(feature = "tls")]
+use actor_wire::input::pem;
+#[cfg(feature = "tls")]
 use tokio::net::TcpStream;
 #[cfg(feature = "tls")]
 use tokio_rustls::{
@@ -11,7 +13,7 @@ use tokio_rustls::{
     rustls::{
         ServerConfig,
         crypto::{CryptoProvider, ring},
-        pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+        pki_types::{CertificateDer, PrivateKeyDer},
     },
 };
 
@@ -48,15 +50,24 @@ impl Acceptor {
 
 #[cfg(feature = "tls")]
 fn acceptor(chain: &[u8], key: &[u8]) -> Result<TlsAcceptor, String> {
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain).collect();
-    let chain = chain.map_err(|error| format!("the certificate chain cannot be read: {error}"))?;
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("the key cannot be read: {error}"))?;
+    let (chain, key) = identity(chain, key)?;
     let config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
         .and_then(|config| config.with_no_client_auth().with_single_cert(chain, key));
     let mut config = config.map_err(|error| error.to_string())?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(Arc::new(config).into())
+}
+
+/// Reads a certificate chain and its key.
+#[cfg(feature = "tls")]
+pub(crate) fn identity(
+    chain: &[u8],
+    key: &[u8],
+) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), String> {
+    let chain = pem::certificates(chain).map_err(|error| format!("the certificate chain cannot be read: {error}"))?;
+    let key = pem::private_key(key).map_err(|error| format!("the key cannot be read: {error}"))?;
+    Ok((chain, key))
 }
 
 #[cfg(feature = "tls")]

@@ -489,7 +489,10 @@ async fn connections_are_encrypted_and_need_the_token() {
     assert_eq!(greeter.hello("Ada".into()).await.unwrap(), "Hello, Ada!");
 
     let other_ca = DevelopmentCa::new().unwrap();
+    let bundle = format!("{}\u{feff}{}", other_ca.pem().trim_end(), ca.pem());
+    service("https").trust(bundle).bearer_token("secret\r\n").connect::<dyn Greeter>(&node).await.unwrap();
     for (refused, why) in [
+        (trusted.clone().client_certificate(certificate.pem(), &certificate.key_pem()[..99]), "truncated"),
         (trusted, "valid token"),
         (service("https").trust(other_ca.pem()).bearer_token("secret"), "certificate"),
         (service("https").bearer_token("secret"), "trust"),

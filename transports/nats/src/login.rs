@@ -1,8 +1,13 @@
 //! How a node identifies itself to NATS servers.
 
-use std::{collections::HashMap, fmt, io, path::PathBuf};
+use std::{
+    collections::HashMap,
+    fmt, io,
+    path::{Path, PathBuf},
+};
 
-use async_nats::ConnectOptions;
+use actor_wire::input::{decode, shown_path, stray_characters, unquote};
+use async_nats::{AuthError, ConnectOptions};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use nkeys::KeyPair;
 use serde_json::Value;
@@ -25,20 +30,17 @@ impl Login {
         Ok(match self.clone() {
             Self::Password { user, password } => options.user_and_password(user, password),
             Self::Token(token) => options.token(token),
-            Self::Seed(seed) => options.nkey(seed.trim().to_owned()),
+            Self::Seed(seed) => options.nkey(unquote(&seed).to_owned()),
             Self::CredentialsFile(path) => {
-                let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-                let text = tokio::fs::read_to_string(&path).await.map_err(named)?;
-                // Secrets are often stored without the last line break, which the parser needs.
-                options.credentials(&(text + "\n")).map_err(named)?
+                let Credentials { jwt, key } = Credentials::read(&path).await?;
+                options.jwt(jwt, move |nonce| std::future::ready(key.sign(&nonce).map_err(AuthError::new)))
             }
         })
     }
 
     /// Adds the login to the options of a `CONNECT` message. `nonce` is what the server wants to have signed.
     pub(crate) async fn add_to_json(&self, options: &mut Value, nonce: &str) -> io::Result<()> {
-        let mut sign = |seed: &str| {
-            let key = KeyPair::from_seed(seed.trim()).map_err(io::Error::other)?;
+        let mut sign = |key: KeyPair| {
             let signature = key.sign(nonce.as_bytes()).map_err(io::Error::other)?;
             options["sig"] = BASE64_URL_SAFE_NO_PAD.encode(signature).into();
             io::Result::Ok(key.public_key())
@@ -49,21 +51,27 @@ impl Login {
                 options["pass"] = password.clone().into();
             }
             Self::Token(token) => options["auth_token"] = token.clone().into(),
-            Self::Seed(seed) => options["nkey"] = sign(seed)?.into(),
+            Self::Seed(seed) => {
+                let key = KeyPair::from_seed(unquote(seed)).map_err(io::Error::other)?;
+                options["nkey"] = sign(key)?.into();
+            }
             Self::CredentialsFile(path) => {
-                // The JWT and then the seed each stand on a line between two that begin with dashes.
-                let text = tokio::fs::read_to_string(path).await?;
-                let lines: Vec<_> = text.lines().map(str::trim).collect();
-                let is_value =
-                    |lines: &&[&str]| lines.iter().map(|line| line.starts_with("---")).eq([true, false, true]);
-                let mut values = lines.windows(3).filter(is_value).map(|lines| lines[1]).filter(|it| !it.is_empty());
-                let jwt = values.next().ok_or(io::ErrorKind::InvalidData)?;
-                let seed = values.next().ok_or(io::ErrorKind::InvalidData)?;
-                sign(seed)?;
+                let Credentials { jwt, key } = Credentials::read(path).await?;
+                sign(key)?;
                 options["jwt"] = jwt.into();
             }
         }
         Ok(())
+    }
+
+    /// Returns the likely cause of a refusal. A secret is not trimmed, because the server's may have the same characters.
+    pub(crate) fn advice(&self) -> Option<String> {
+        let describe = |what, text| stray_characters(text).map(|stray| format!(" (the {what} {stray})"));
+        match self {
+            Self::Password { user, password } => describe("password", password).or_else(|| describe("user", user)),
+            Self::Token(token) => describe("token", token),
+            Self::Seed(_) | Self::CredentialsFile(_) => None,
+        }
     }
 }
 
@@ -73,7 +81,35 @@ impl fmt::Debug for Login {
             Self::Password { user, .. } => f.debug_struct("Password").field("user", user).finish_non_exhaustive(),
             Self::Token(_) => f.write_str("Token(..)"),
             Self::Seed(_) => f.write_str("Seed(..)"),
-            Self::CredentialsFile(path) => f.debug_tuple("CredentialsFile").field(path).finish(),
+            Self::CredentialsFile(path) => f.debug_tuple("CredentialsFile").field(&shown_path(path)).finish(),
         }
+    }
+}
+
+/// The content of a `.creds` file.
+struct Credentials {
+    jwt: String,
+    key: KeyPair,
+}
+
+impl Credentials {
+    async fn read(path: &Path) -> io::Result<Self> {
+        let named = |kind, why: &str| io::Error::new(kind, format!("{}: {why}", shown_path(path).display()));
+        let file = tokio::fs::read(path).await.map_err(|error| named(error.kind(), &error.to_string()))?;
+        Self::parse(&file).map_err(|why| named(io::ErrorKind::InvalidData, why))
+    }
+
+    /// The JWT and then the seed each stand alone between two markers. Line breaks may be lost or escaped.
+    fn parse(file: &[u8]) -> Result<Self, &'static str> {
+        let text = decode(file)?.replace("\\n", " ").replace("\\r", " ");
+        let words: Vec<_> = text.split_whitespace().collect();
+        let is_value = |words: &&[&str]| {
+            words[0].ends_with("---") && words[1].starts_with(char::is_alphanumeric) && words[2].starts_with("---")
+        };
+        let mut values = words.windows(3).filter(is_value).map(|words| words[1]);
+        let jwt = values.find(|value| value.contains('.')).ok_or("cannot parse the credentials: they have no JWT")?;
+        let key = values.find_map(|seed| KeyPair::from_seed(seed).ok());
+        let key = key.ok_or("cannot parse the credentials: no valid seed follows the JWT")?;
+        Ok(Self { jwt: jwt.into(), key })
     }
 }

@@ -213,7 +213,10 @@ impl Servers {
             (_, _, Some(tls @ rustls::Error::InvalidMessage(_))) => format!("does not offer TLS: {tls}"),
             #[cfg(feature = "tls")]
             (_, _, Some(tls)) => return transport_security::transport_error(std::io::Error::other(tls.clone())),
-            (ConnectErrorKind::AuthorizationViolation, ..) => "refused this node: Authorization Violation".into(),
+            (ConnectErrorKind::AuthorizationViolation, ..) => {
+                let advice = self.login(authority).and_then(Login::advice).unwrap_or_default();
+                format!("refused this node: Authorization Violation{advice}")
+            }
             (ConnectErrorKind::Authentication, ..) => "cannot be given the NKey: its seed is not valid".into(),
             (ConnectErrorKind::TimedOut, ..) => {
                 let hint = if self.access.tls_first {

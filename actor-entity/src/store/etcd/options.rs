@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, path::PathBuf};
 
+use actor_wire::input::{stray_characters, unquote};
 use percent_encoding::percent_decode_str;
 
 use crate::{
@@ -36,6 +37,14 @@ pub struct EtcdOptions {
 pub(super) struct User {
     pub(super) name: String,
     pub(super) password: String,
+}
+
+impl User {
+    /// Returns the likely cause of a failed login. A password is not trimmed, because it may have any character.
+    pub(super) fn advice(&self) -> Option<String> {
+        let describe = |what, text| stray_characters(text).map(|stray| format!(" (the {what} {stray})"));
+        describe("password", &self.password).or_else(|| describe("user", &self.name))
+    }
 }
 
 /// The address of one server.
@@ -90,8 +99,9 @@ impl EtcdOptions {
         let mut endpoints = Vec::new();
         let mut settings = Settings::new();
         for url in urls {
-            endpoints.push(read_url(url.as_ref(), &mut settings).map_err(|why| {
-                let url = without_secrets(url.as_ref());
+            let url = unquote(url.as_ref());
+            endpoints.push(read_url(url, &mut settings).map_err(|why| {
+                let url = without_secrets(url);
                 StoreError::new(format_args!(
                     "`{url}` is not the address of an etcd server, such as http://10.0.0.1:2379: {why}"
                 ))

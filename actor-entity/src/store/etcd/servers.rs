@@ -213,6 +213,9 @@ impl Servers {
             Failure::Refused(_, why) if lacks_token(why) && self.options.user.is_none() => {
                 " (it needs a user and a password)".into()
             }
+            Failure::Refused(_, why) if why.contains("authentication failed") => {
+                self.options.user.as_ref().and_then(User::advice).unwrap_or_default()
+            }
             // In TLS 1.3, a server checks the client after the handshake, and its reason may be lost.
             Failure::Unsent(_) | Failure::Ended(_) if endpoint.is_encrypted => match self.options.tls.identity {
                 Some(_) => " (it may have refused the client certificate)".into(),

@@ -2,6 +2,7 @@
 
 use std::{collections::HashSet, fmt::Write, net::IpAddr, path::PathBuf, time::Duration};
 
+use actor_wire::input::stray_characters;
 use tokio_postgres::Config;
 
 use super::parameters::{Parameters, bad, parameters_of};
@@ -102,6 +103,12 @@ impl Address {
         let (encryption, tls) = ssl.meaning()?;
         let connect_timeout = config.get_connect_timeout().copied().unwrap_or(CONNECT_TIME_MAX);
         Ok(Self { hosts: hosts(&names, &ips, &ports, may_show_hosts)?, config, encryption, tls, connect_timeout })
+    }
+
+    /// Returns a likely cause of a failed login. A password is not trimmed, because it may have any character.
+    pub(super) fn advice(&self) -> Option<String> {
+        let password = str::from_utf8(self.config.get_password()?).ok()?;
+        stray_characters(password).map(|stray| format!(" (the password {stray})"))
     }
 
     /// Returns `true` if the address names certificates, or has them checked.

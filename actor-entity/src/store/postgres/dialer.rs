@@ -97,7 +97,8 @@ impl Dialer {
         };
         let late = |_| Err(StoreError::new(format_args!("it has not answered within {} s", limit.as_secs())));
         let connected = timeout(limit, connecting).await.unwrap_or_else(late);
-        connected.map_err(|why| StoreError::new(format_args!("{}: {why}", host.label)))
+        let advice = self.address.advice().unwrap_or_default();
+        connected.map_err(|why| StoreError::new(format_args!("{}: {why}{advice}", host.label)))
     }
 
     /// Connects to one IP address. Fails if the server is a standby, or a former primary with an older timeline.

@@ -4,6 +4,7 @@
 
 use std::{fmt::Display, iter::Peekable, str::Chars};
 
+use actor_wire::input::unquote;
 use percent_encoding::percent_decode_str;
 
 use crate::StoreError;
@@ -40,6 +41,7 @@ pub(super) const NAMES: [&str; 25] = [
 ];
 
 pub(super) fn parameters_of(address: &str) -> Result<Parameters, StoreError> {
+    let address = clean(address);
     if let Some(url) = address.strip_prefix("postgres://").or_else(|| address.strip_prefix("postgresql://")) {
         return of_url(url);
     }
@@ -47,6 +49,14 @@ pub(super) fn parameters_of(address: &str) -> Result<Parameters, StoreError> {
         return Err(bad("its scheme must be `postgres://` or `postgresql://`"));
     }
     of_words(address)
+}
+
+/// Removes what a file has left around an address. White space at the end stays if it may be a part of the password.
+fn clean(address: &str) -> &str {
+    let cleaned = unquote(address);
+    let ends_with_password = address.rsplit(['?', '&']).next().is_some_and(|last| last.starts_with("password="));
+    let ends_with_escape = cleaned.ends_with('\\');
+    if address.starts_with(cleaned) && (ends_with_password || ends_with_escape) { address } else { cleaned }
 }
 
 pub(super) fn bad(why: impl Display) -> StoreError {

@@ -7,7 +7,7 @@ mod variables;
 use std::{ffi::OsString, sync::Arc};
 
 use actor_core::SystemError;
-use actor_wire::runtime::IN_PAGE;
+use actor_wire::{input::stray_characters, runtime::IN_PAGE};
 
 use self::variables::{Variable, Variables};
 use super::NodeBuilder;
@@ -37,8 +37,8 @@ impl NodeBuilder {
     /// | `DISCOVER` | addresses whose domain names have the IP addresses of all members |
     /// | `NAME`, `CLUSTER_NAME` | the [`name`](Self::name) and the [`cluster_name`](Self::cluster_name) |
     /// | `LABELS` | [labels](Self::label), as in `zone=a,disk=ssd` |
-    /// | `TLS_CERT`, `TLS_KEY` | PEM files with the node's certificate chain and key, for `tls`, `quic` and `wss` |
-    /// | `TLS_CA`, `TLS_CRL` | PEM files with the trusted authorities and their revocation lists |
+    /// | `TLS_CERT`, `TLS_KEY` | PEM or DER files with the node's certificate chain and key, for `tls`, `quic` and `wss` |
+    /// | `TLS_CA`, `TLS_CRL` | PEM or DER files with the trusted authorities and their revocation lists |
     /// | `TLS_SPIFFE_IDS` | the SPIFFE IDs or trust domains of the servers that the node accepts at any host |
     /// | `SECRET_FILE` | a file with the shared secret: 32 bytes, raw, in hexadecimal or in base64 |
     /// | `TRUSTED_PROXIES` | the IP addresses of [trusted proxies](Self::trusted_proxy) |
@@ -47,6 +47,9 @@ impl NodeBuilder {
     ///
     /// Lists are separated by commas. Spaces around values and the letter case of keywords do not matter. Renewed
     /// certificate files apply from the next connection on.
+    ///
+    /// Quotes around a value or an item of a list are removed, because `docker run --env-file` leaves them in place. Those
+    /// of `NAME`, of `CLUSTER_NAME` and within a label, as in `zone="a"`, stay part of the value, with a warning.
     ///
     /// A variable replaces what the builder has, so set defaults and your own transports before this call. With the
     /// feature `cluster`, a node that has `LISTEN` and no contacts is the first member of its cluster, unless it
@@ -105,7 +108,10 @@ impl NodeBuilder {
         let transports = Transports::new(self.transports.clone());
         if let Some(name) = variables.text(Variable::Name) {
             let checked = transports.name_in_certificates(name.into(), &[]);
-            checked.map_err(|error| variables.error(Variable::Name, error))?;
+            checked.map_err(|error| match stray_characters(name) {
+                Some(stray) => variables.error(Variable::Name, format!("{error} (the name {stray})")),
+                None => variables.error(Variable::Name, error),
+            })?;
         }
         self.read_addresses(variables, &transports)?;
         Ok(self)
@@ -124,6 +130,10 @@ impl NodeBuilder {
             self.node.connector.cluster_name = Some(name.into());
         }
         if let Some(labels) = variables.list(Variable::Labels, values::label)? {
+            for (key, value) in &labels {
+                variables.warn_of_stray_characters(Variable::Labels, key);
+                variables.warn_of_stray_characters(Variable::Labels, value);
+            }
             self.joining.labels.extend(labels);
             self.joining.check_labels().map_err(|error| variables.error(Variable::Labels, error))?;
         }

@@ -2,6 +2,8 @@
 
 use std::{net::IpAddr, time::Duration};
 
+use actor_wire::input::is_key_material;
+
 use crate::Address;
 
 /// The built-in schemes whose addresses are a host and a port, and those that may have a path, too.
@@ -83,12 +85,14 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
 pub(super) fn secret_in_file(path: &str) -> Result<[u8; 32], String> {
     use std::{fs::File, io::Read};
 
+    use actor_wire::input::{decode, unquote};
     use base64::{Engine, prelude::BASE64_STANDARD};
 
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(1024).read_to_end(&mut bytes));
     read.map_err(|error| format!("the file cannot be read: {error}"))?;
-    let text = bytes.trim_ascii();
+    let text = decode(&bytes).unwrap_or_default();
+    let text = unquote(&text).as_bytes();
     let digit = |byte: u8| char::from(byte).to_digit(16);
     let hexadecimal = text.chunks(2).map(|pair| match pair {
         [high, low] => u8::try_from(digit(*high)? * 16 + digit(*low)?).ok(),
@@ -98,6 +102,8 @@ pub(super) fn secret_in_file(path: &str) -> Result<[u8; 32], String> {
     let readings = [
         Some(bytes.clone()),
         bytes.strip_suffix(b"\n").map(<[u8]>::to_vec),
+        Some(bytes.trim_ascii().to_vec()),
+        bytes.strip_suffix(b"\r\n").map(<[u8]>::to_vec),
         Some(text.to_vec()),
         hexadecimal.collect(),
         BASE64_STANDARD.decode(text).ok(),
@@ -114,5 +120,8 @@ pub(super) fn secret_in_file(_: &str) -> Result<[u8; 32], String> {
 }
 
 fn expected(what: &str, text: &str) -> String {
+    if is_key_material(text) {
+        return format!("expected {what}, found PEM text or a key");
+    }
     format!("expected {what}, found `{}`", text.escape_debug())
 }

@@ -3,7 +3,10 @@
 use std::{ffi::OsString, fmt::Display, path::Path};
 
 use actor_core::SystemError;
-use actor_wire::sort_by;
+use actor_wire::{
+    input::{is_key_material, stray_characters, trim, unquote},
+    sort_by,
+};
 
 /// An environment variable that is missing, misspelt or malformed: see [`from_env`](crate::NodeBuilder::from_env).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -60,7 +63,7 @@ variables! {
     DangerAllowPlaintext = "DANGER_ALLOW_PLAINTEXT",
 }
 
-/// The variables that are set, without spaces around their values.
+/// The variables that are set, without spaces and quotes around their values.
 pub(super) struct Variables {
     /// Ends with an underscore, unless it is empty.
     prefix: String,
@@ -83,7 +86,8 @@ impl Variables {
                 others.push((name, value.to_string_lossy()));
                 continue;
             };
-            let value = value.to_str().ok_or_else(|| variables.error(variable, "it is not valid Unicode"))?.trim();
+            let value = value.to_str().ok_or_else(|| variables.error(variable, "it is not valid Unicode"))?;
+            let value = variables.clean(variable, value)?;
             // The first member of a cluster has no contacts.
             if value.is_empty() && variable != Variable::Join {
                 return Err(variables.error(variable, "it is empty; give it a value, or remove it"));
@@ -91,12 +95,40 @@ impl Variables {
             variables.values.push((variable, value.into()));
         }
         for (name, value) in others {
+            if name.starts_with('\u{feff}') && trim(&name).starts_with(variables.prefix.as_str()) {
+                let variable = trim(&name);
+                tracing::warn!(variable, "a variable is ignored, because its name begins with a byte order mark");
+            }
             if let Some(meant) = variables.meant_by(&name, value.trim()) {
                 let why = format!("there is no such setting; did you mean {}?", variables.name(meant));
                 return Err(EnvError { variable: name.escape_debug().to_string(), why });
             }
         }
         Ok(variables)
+    }
+
+    /// Removes what an env file has left around a value.
+    fn clean<'a>(&self, variable: Variable, value: &'a str) -> Result<&'a str, EnvError> {
+        // Other nodes compare names, so a changed one would split a cluster during an upgrade.
+        if matches!(variable, Variable::Name | Variable::ClusterName) {
+            let name = value.trim();
+            self.warn_of_stray_characters(variable, name);
+            return Ok(name);
+        }
+        let value = unquote(value);
+        // Later errors would quote the key. A label may hold a public one.
+        if variable != Variable::Labels && is_key_material(value) {
+            return Err(
+                self.error(variable, "found PEM text or a key, where the path of a file or a setting is expected")
+            );
+        }
+        Ok(value)
+    }
+
+    pub(super) fn warn_of_stray_characters(&self, variable: Variable, value: &str) {
+        if let Some(stray) = stray_characters(value) {
+            tracing::warn!("{}: a value {stray}, and is used as it is", self.name(variable));
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -129,7 +161,7 @@ impl Variables {
         parse: impl Fn(&str) -> Result<T, String>,
     ) -> Result<Option<Vec<T>>, EnvError> {
         self.one(variable, |text| {
-            let items = text.split([',', '\n']).map(str::trim).filter(|item| !item.is_empty());
+            let items = text.split([',', '\n']).map(unquote).filter(|item| !item.is_empty());
             let items = items.map(&parse).collect::<Result<Vec<_>, _>>()?;
             if items.is_empty() && !text.is_empty() { Err("the list is empty".into()) } else { Ok(items) }
         })
