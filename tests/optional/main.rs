@@ -24,6 +24,7 @@ mod contract_protobuf;
 mod end_simulation;
 mod ending_entities;
 mod execution;
+mod files;
 mod finding_entities;
 mod frozen_owner;
 mod group_balance;

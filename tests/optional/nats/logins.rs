@@ -15,6 +15,7 @@ use super::{
     nodes::{Store, serve},
     server::Server,
 };
+use crate::files::saved::text_forms;
 
 /// Starts a node, and calls it from another one with the same settings.
 async fn call_with(transport: NatsTransport, authority: &str) {
@@ -75,8 +76,19 @@ async fn a_node_logs_in_with_a_credentials_file() {
     let token = jwt(&account, &user, &json!({ "type": "user", "version": 2, "subs": -1, "data": -1, "payload": -1 }));
     let block = |name: &str, text: String| format!("-----BEGIN {name}-----\r\n{text}\r\n------END {name}------");
     let blocks = [block("NATS USER JWT", token), block("USER NKEY SEED", user.seed().unwrap())];
-    fs::write(&file, blocks.join("\r\n\r\n")).unwrap();
+    for (_, content) in text_forms(&blocks.join("\n\n*** IMPORTANT ***\nThe seed is a secret.\n\n")) {
+        fs::write(&file, content).unwrap();
+        call_with(NatsTransport::new().credentials_file(server.authority(), &file), &server.authority()).await;
+    }
     call_with(transport, &server.authority()).await;
+}
+
+#[tokio::test]
+#[ignore = "needs a NATS server: see .ci/servers"]
+async fn a_refusal_names_the_line_break_of_a_token() {
+    let server = Server::with("authorization { token: s3cret }");
+    let refused = refusal(NatsTransport::new().token(server.authority(), "s3cret\n"), &server).await;
+    assert!(refused.contains("the token ends with a line break") && !refused.contains("s3cret"), "{refused}");
 }
 
 #[tokio::test]

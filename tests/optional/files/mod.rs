@@ -1,0 +1,8 @@
+//! Keys, certificates, tokens and variables, as editors and shells save them.
+
+mod certificates;
+mod reader;
+mod revocations;
+pub(crate) mod saved;
+mod tokens;
+mod variables;

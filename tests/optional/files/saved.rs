@@ -1,0 +1,61 @@
+//! The forms in which a file arrives.
+
+use std::fmt::{Debug, Display};
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use tempfile::TempDir;
+
+/// Returns a text in each form that keeps its meaning, with the name of the form.
+pub(crate) fn text_forms(text: &str) -> Vec<(&'static str, Vec<u8>)> {
+    let text = text.replace('\r', "");
+    let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    vec![
+        ("plain", text.clone().into()),
+        ("byte order mark", format!("\u{feff}{text}").into()),
+        ("CRLF", text.replace('\n', "\r\n").into()),
+        ("CR", text.replace('\n', "\r").into()),
+        ("UTF-16LE", windows.encode_utf16().flat_map(u16::to_le_bytes).collect()),
+        ("UTF-16BE", windows.encode_utf16().flat_map(u16::to_be_bytes).collect()),
+        ("no last line break", text.trim_end().into()),
+        ("one line", format!("{}\n", text.replace('\n', " ")).into()),
+        ("indented", format!("  {}\n", text.replace('\n', "\t\n  ")).into()),
+    ]
+}
+
+/// Returns one PEM block in each form that keeps its meaning.
+pub(super) fn forms(pem: &str) -> Vec<(&'static str, Vec<u8>)> {
+    let mut forms = text_forms(pem);
+    forms.push(("escaped", format!("{}\n", pem.escape_debug()).into()));
+    forms.push(("no white space", pem.replace(['\r', '\n'], "").into()));
+    forms.push(("comments", format!("\n# Főtanúsítvány\nsubject=CN = a\n{pem}---\n").into()));
+    forms.push(("DER", der(pem)));
+    forms
+}
+
+pub(super) fn der(pem: &str) -> Vec<u8> {
+    let body: String = pem.lines().filter(|line| !line.starts_with('-')).collect();
+    BASE64_STANDARD.decode(body).unwrap()
+}
+
+pub(super) fn block(label: &str, der: &[u8]) -> String {
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", BASE64_STANDARD.encode(der))
+}
+
+/// Writes a file, and returns its path.
+pub(super) fn save(folder: &TempDir, name: &str, content: impl AsRef<[u8]>) -> String {
+    let path = folder.path().join(name);
+    std::fs::write(&path, content).unwrap();
+    path.to_str().unwrap().into()
+}
+
+/// Checks that an error names its cause, and has no part of the secret, as text or as numbers.
+#[track_caller]
+pub(super) fn assert_discreet(error: impl Debug + Display, cause: &str, secret: &str) {
+    let printed = format!("{error} {error:?}");
+    assert!(error.to_string().contains(cause), "expected `{cause}`: {printed}");
+    let lines = secret.lines().filter(|line| !line.starts_with('-'));
+    for part in lines.flat_map(|line| line.as_bytes().windows(8)) {
+        assert!(!printed.contains(str::from_utf8(part).unwrap()), "{printed}");
+        assert!(!printed.contains(format!("{part:?}").trim_matches(['[', ']'])), "{printed}");
+    }
+}

@@ -1,0 +1,88 @@
+//! Environment variables, as an env file leaves them.
+
+use actor_testkit::{CapturedLog, in_own_process};
+use actor_transport::Node;
+use tempfile::TempDir;
+use transport_security::DevelopmentCa;
+use transport_tls::TlsTransport;
+
+use super::saved::{assert_discreet, save, text_forms};
+
+async fn start_with(name: &str, value: &str) -> Node {
+    let variables = [("SHOP_LISTEN", "tcp://127.0.0.1:0"), (name, value)];
+    Node::builder().from_vars("SHOP", variables).unwrap().start().await.unwrap()
+}
+
+fn has_label(node: &Node, key: &str, value: &str) -> bool {
+    node.cluster().view().labeled(key, value).count() == 1
+}
+
+#[tokio::test]
+async fn quotes_and_white_space_around_a_setting_are_removed() {
+    let ca = DevelopmentCa::new().unwrap();
+    let issued = ca.issue("node").unwrap();
+    let folder = TempDir::new().unwrap();
+    let settings = [
+        ("SHOP_LISTEN", "tls://127.0.0.1:0"),
+        ("SHOP_ADVERTISE", "tls://127.0.0.1:0"),
+        ("SHOP_JOIN", ""),
+        ("SHOP_LABELS", "zone=a,disk=ssd"),
+        ("SHOP_TLS_CERT", &save(&folder, "chain", issued.pem())),
+        ("SHOP_TLS_KEY", &save(&folder, "key", issued.key_pem())),
+        ("SHOP_TLS_CA", &save(&folder, "ca", ca.pem())),
+        ("SHOP_TLS_SPIFFE_IDS", "spiffe://shop.test"),
+        ("SHOP_SECRET_FILE", &save(&folder, "secret", [7; 32])),
+        ("SHOP_TRUSTED_PROXIES", "127.0.0.1,::1"),
+        ("SHOP_CALL_TIMEOUT", "5s"),
+        ("SHOP_DRAIN_TIME", "1s"),
+        ("SHOP_DANGER_ALLOW_PLAINTEXT", "false"),
+    ];
+    let client = Node::builder().transport(TlsTransport::new(ca.tls("client").unwrap())).shared_secret([7; 32]);
+    let client = client.start().await.unwrap();
+    for form in ["\"*\"", "'*'", " \" * \"\r", "\u{feff}*\t\n"] {
+        let variables = settings.map(|(name, value)| (name, form.replace('*', value)));
+        let node = Node::builder().from_vars("SHOP", variables).expect(form).start().await.expect(form);
+        assert!(has_label(&node, "zone", "a") && has_label(&node, "disk", "ssd"), "{form}");
+        client.connect(node.address()).await.expect(form);
+    }
+    let node = start_with("SHOP_LABELS", r#""zone=a", "disk=ssd""#).await;
+    assert!(has_label(&node, "zone", "a") && has_label(&node, "disk", "ssd"));
+
+    for (name, _) in settings {
+        let error = Node::builder().from_vars("SHOP", [(name, issued.key_pem())]).unwrap_err();
+        assert_discreet(error, "PEM text", issued.key_pem());
+    }
+}
+
+#[test]
+fn names_keep_their_quotes_with_a_warning() {
+    in_own_process(|| {
+        let log = CapturedLog::start();
+        tokio::runtime::Runtime::new().unwrap().block_on(async {
+            for name in ["\"shop\"", "'shop'"] {
+                assert_eq!(start_with("SHOP_NAME", name).await.name(), name);
+                assert!(has_label(&start_with("SHOP_LABELS", &format!("zone={name}")).await, "zone", name));
+                let server = start_with("SHOP_CLUSTER_NAME", name).await;
+                let client = Node::builder().cluster_name(name).start().await.unwrap();
+                client.connect(server.address()).await.unwrap();
+            }
+            start_with("\u{feff}SHOP_NAME", "shop").await;
+        });
+        for variable in ["SHOP_NAME", "SHOP_LABELS", "SHOP_CLUSTER_NAME"] {
+            assert_eq!(log.lines(&["WARN", variable, "quotes"]).len(), 2, "{variable}");
+        }
+        assert_eq!(log.lines(&["WARN", "SHOP_NAME", "byte order mark"]).len(), 1);
+    });
+}
+
+#[tokio::test]
+async fn a_shared_secret_is_the_same_in_each_form() {
+    let folder = TempDir::new().unwrap();
+    let client = Node::builder().shared_secret([b'a'; 32]).start().await.unwrap();
+    for text in ["a".repeat(32), "61".repeat(32), format!("\"{}YWE=\"", "YWFh".repeat(10))] {
+        for (form, content) in text_forms(&format!("{text}\n")) {
+            let server = start_with("SHOP_SECRET_FILE", &save(&folder, "secret", content)).await;
+            client.connect(server.address()).await.expect(form);
+        }
+    }
+}
