@@ -48,6 +48,7 @@ mod shutdown_delivery;
 mod signals;
 mod slow_parts;
 mod snapshots;
+mod starts;
 mod stream_sources;
 mod streams;
 mod surface;

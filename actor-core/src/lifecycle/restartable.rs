@@ -21,7 +21,7 @@ use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
     Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
     call::{CallOptions, enqueue::Stop},
-    cell::{ActorCell, CellCore, Job, access::TypedActor},
+    cell::{ActorCell, CellCore, access::TypedActor},
     scheduler::dispatcher::Dispatcher,
 };
 
@@ -53,7 +53,7 @@ where
         spawn: &Spawn<A, E>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        Ok(Self::made_by(system, spawn.construction(system)?, options).await?.started().await?)
+        Self::started_by(system, spawn.construction(system)?, options).await
     }
 
     /// Starts an actor that `make` creates on this system, and waits until it has started.
@@ -73,36 +73,38 @@ where
         make: BoxFuture<'static, Result<A, E>>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        Ok(Self::made_by(system, of_function(system, name, make)?, options).await?.started().await?)
+        Self::started_by(system, of_function(system, name, make)?, options).await
     }
 
-    /// Starts the first state, and waits until it takes calls.
-    async fn started(self) -> Result<Self, FailureOf<A>> {
-        let mut this = self.starting();
-        this.until_open().await?;
-        Ok(this)
-    }
-
-    /// Runs the constructor, and spawns its result without starting it.
-    async fn made_by<E: Send + 'static>(
+    /// Runs the constructor, starts its result, and waits until that takes calls.
+    async fn started_by<E: Send + 'static>(
         system: &A::System,
         construction: Construction<A, E>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        let UnstartedActor { context, assigned } = UnstartedActor::<A>::new(system);
-        let (actor, context) = construct(system, construction, context, options.dispatcher.as_ref()).await?;
-        Ok(Self::new(UnstartedActor { context, assigned }, actor, options))
+        let mut this = Self::made_by(system, construction, options, Self::open_gate()).await?;
+        this.until_open().await?;
+        Ok(this)
     }
 
-    /// Spawns the actor without the job that starts it.
-    fn new(unstarted: UnstartedActor<A>, actor: A, options: SpawnOptions<A>) -> Self {
+    /// Runs the constructor, and spawns its result.
+    async fn made_by<E: Send + 'static>(
+        system: &A::System,
+        construction: Construction<A, E>,
+        options: SpawnOptions<A>,
+        gate: Option<Arc<StartGate>>,
+    ) -> Result<Self, CallError<E, FailureOf<A>>> {
+        let UnstartedActor { context, assigned } = UnstartedActor::<A>::new(system);
+        let (actor, context) = construct(system, construction, context, options.dispatcher.as_ref()).await?;
+        Ok(Self::new(UnstartedActor { context, assigned }, actor, options, gate))
+    }
+
+    /// Spawns the actor, which starts when its `gate` lets it.
+    fn new(unstarted: UnstartedActor<A>, actor: A, options: SpawnOptions<A>, gate: Option<Arc<StartGate>>) -> Self {
         let restart_state = Arc::new(RestartState::new(options.is_supervised));
-        Self {
-            cell: unstarted.spawn_cell(actor, options.into(), Some(restart_state.clone())),
-            actor: PhantomData,
-            restart_state,
-            gate: None,
-        }
+        let start = gate.clone().map(StartGate::job::<A>);
+        let cell = unstarted.spawn_cell(actor, options.into(), Some(restart_state.clone()), start);
+        Self { cell, actor: PhantomData, restart_state, gate }
     }
 
     /// Creates an actor on this system that does not start yet.
@@ -120,7 +122,7 @@ where
         spawn: &Spawn<A, E>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        Ok(Self::made_by(system, spawn.construction(system)?, options).await?.held())
+        Self::made_by(system, spawn.construction(system)?, options, Some(StartGate::closed())).await
     }
 
     /// Gives the actor a new state, made by `spawn`, once the old one has ended. Waits until the new state has started.
@@ -168,7 +170,8 @@ where
         // Before the state counts as present, because its constructor may have started inputs.
         self.cell.mailbox.revive();
         self.restart_state.occupy();
-        let job = self.start_job().map(Into::into);
+        self.gate = Self::open_gate();
+        let job = self.gate.clone().map(StartGate::job::<A>).map(Into::into);
         self.cell.occupy(TypedActor::state(actor, context), job);
         Ok(self.until_open().await?)
     }
@@ -223,13 +226,13 @@ where
     /// Turns the value `actor` into a restartable actor, without a constructor. Does not wait until it has started.
     #[must_use]
     pub fn of(system: &A::System, actor: A, options: SpawnOptions<A>) -> Self {
-        Self::new(UnstartedActor::new(system), actor, options).starting()
+        Self::new(UnstartedActor::new(system), actor, options, Self::open_gate())
     }
 
     /// Turns the value `actor` into a restartable actor that does not start yet, as with [`build`](Self::build).
     #[must_use]
     pub fn build_of(system: &A::System, actor: A, options: SpawnOptions<A>) -> Self {
-        Self::new(UnstartedActor::new(system), actor, options).held()
+        Self::new(UnstartedActor::new(system), actor, options, Some(StartGate::closed()))
     }
 
     /// Starts an actor that was built, and waits until it has started. Calls still wait.
@@ -334,25 +337,9 @@ where
         self.restart_state.end(&self.cell, how);
     }
 
-    /// Queues the job that starts the first state, and holds it back.
-    fn held(mut self) -> Self {
-        let gate = self.gate.insert(Arc::default()).clone();
-        self.cell.notify(gate.job::<A>());
-        self
-    }
-
-    /// Queues the job that starts the first state.
-    fn starting(mut self) -> Self {
-        if let Some(job) = self.start_job() {
-            self.cell.notify(job);
-        }
-        self
-    }
-
-    /// Returns the job that starts a state at once. An actor without an `#[on_start]` method needs none.
-    fn start_job(&mut self) -> Option<Box<Job<A::System>>> {
-        self.gate = if A::HAS_ON_START { Some(StartGate::opened()) } else { None };
-        self.gate.clone().map(StartGate::job::<A>)
+    /// Returns the gate of a state that starts at once. An actor without an `#[on_start]` method needs none.
+    fn open_gate() -> Option<Arc<StartGate>> {
+        if A::HAS_ON_START { Some(StartGate::opened()) } else { None }
     }
 
     /// Waits until a state that is not held back takes calls.

@@ -6,7 +6,7 @@ use super::options::{CellOptions, SpawnOptions};
 use crate::{
     ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, Never, Target, WeakLocal,
     cell::{
-        ActorCell, CellCore, StateOwner,
+        ActorCell, CellCore, Job, StateOwner,
         access::{TypedActor, no_state},
     },
     lifecycle::hooks,
@@ -98,33 +98,45 @@ impl<A: DistributedActor> UnstartedActor<A> {
 
     /// Spawns the actor.
     pub(crate) fn spawn(self, actor: A, options: CellOptions<A::System>) -> ActorRef<A> {
-        let cell = self.spawn_cell(actor, options, None);
+        // In a constant, the branch that is not taken adds no code to the program.
+        let make_job: Option<fn() -> _> = const { if A::HAS_ON_START { Some(hooks::start::<A>) } else { None } };
+        #[allow(clippy::manual_map, reason = "`map` adds functions for each actor")]
+        let start = if let Some(make_job) = make_job { Some(make_job()) } else { None };
+        let cell = self.spawn_cell(actor, options, None, start);
         ActorRef::from_target(Target::resident(Local(cell, None)))
     }
 
-    /// Spawns the actor and returns its cell. An `owner` can replace its state, and has to start it.
+    /// Spawns the actor and returns its cell. An `owner` can replace its state. `start` is its first job.
     pub(super) fn spawn_cell(
         self,
         actor: A,
         options: CellOptions<A::System>,
         owner: Option<Arc<dyn StateOwner<A::System>>>,
+        start: Option<Box<Job<A::System>>>,
     ) -> Arc<ActorCell<A::System>> {
         let Self { context, assigned } = self;
         let core = assigned.into_core(&context.system, &context.id, &context.shared);
-        // In a constant, the branch that is not taken adds no code to the program.
-        let start: Option<fn() -> _> = const { if A::HAS_ON_START { Some(hooks::start::<A>) } else { None } };
-        let start = if owner.is_none() { start } else { None };
         let mut parts = Some((actor, context));
         let cell = ActorCell::spawn(core, TypedActor::<A>::TYPE, options, owner, &mut |me| {
             let Some((actor, mut context)) = parts.take() else { no_state() };
             context.me.0 = me.clone();
             Some(TypedActor::state(actor, context))
         });
-        if let Some(start) = start {
-            cell.notify(start());
-        }
-        cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
+        announce_and_start::<A>(&cell, start);
         cell
+    }
+}
+
+/// Makes a new actor known to its system, and then schedules its `start`.
+///
+/// The start hook may hand out references, so the system has to know the actor first. The state is taken meanwhile, so that
+/// a call which the system delivers at once waits for the hook.
+#[inline]
+pub(super) fn announce_and_start<A: DistributedActor>(cell: &ActorCell<A::System>, start: Option<Box<Job<A::System>>>) {
+    let state = if start.is_some() { cell.mailbox.take_for_later() } else { None };
+    cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
+    if let (Some(state), Some(start)) = (state, start) {
+        cell.schedule(state, Some(start.into()));
     }
 }
 

@@ -14,9 +14,14 @@ pub(super) struct StartGate {
 }
 
 impl StartGate {
+    /// Creates a gate that holds back the start.
+    pub(super) fn closed() -> Arc<Self> {
+        Arc::default()
+    }
+
     /// Creates a gate that holds nothing back, and only reports the start.
     pub(super) fn opened() -> Arc<Self> {
-        let gate = Arc::<Self>::default();
+        let gate = Self::closed();
         gate.open();
         gate
     }

@@ -98,7 +98,7 @@ impl Drop for Ending {
 ///
 /// # Contract
 /// - For each actor, [`assign_id`](Self::assign_id) is called once, before the actor can be reached. Then
-///   [`actor_ready`](Self::actor_ready) is called once, before any reference is handed out. When the actor has ended,
+///   [`actor_ready`](Self::actor_ready) is called once, before any hook runs or any reference is handed out. When the actor has ended,
 ///   [`resign_id`](Self::resign_id) is called once. If start-up fails, `resign_id` is called without `actor_ready`.
 /// - A system holds only weak references to ready actors, so that an actor ends when its last local reference is
 ///   dropped. A system may keep actors alive for other nodes that refer to them: see [`hold`](Self::hold).

@@ -31,18 +31,20 @@ pub(super) struct Front<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Front<S> {
-    /// Gives a front new workers. The gate learns when all of them have started.
+    /// Gives a front new workers, calls `before_start`, and starts them. The gate learns when all of them have started.
     pub(super) fn occupy(
         cell: &ActorCell<S>,
         count: usize,
         factory: Arc<dyn AnyFactory<S>>,
         gate: Option<Arc<StartGate>>,
+        before_start: &dyn Fn(),
     ) {
         let Some(this) = cell.owner().and_then(|owner| (owner as &dyn Any).downcast_ref::<Self>()) else { return };
         let workers = Workers::new(cell, count, factory, this.dispatcher.as_ref(), gate);
         *lock(&this.workers) = Arc::downgrade(&workers);
         let state = FrontState { workers: Some(workers.clone()), shared: OnceLock::new() };
         cell.occupy(CellState::new(Box::new(state)), None);
+        before_start();
         for worker in 0..count {
             workers.replace(worker, None);
         }

@@ -94,8 +94,8 @@ impl<A: DistributedActor> WorkerFactory<A> {
     ) -> Arc<ActorCell<A::System>> {
         let (restart_state, gate) = supervised.unzip();
         let cell = self.vacant_front(system, dispatcher, restart_state);
-        self.occupy(&cell, gate);
-        self.factory.announce(&cell);
+        // The front is announced once it can be stopped, and before a worker's hook can run.
+        Front::occupy(&cell, self.count, self.factory.clone(), gate, &|| self.factory.announce(&cell));
         cell
     }
 
@@ -113,7 +113,7 @@ impl<A: DistributedActor> WorkerFactory<A> {
 
     /// Gives the front of a pool new workers.
     pub(super) fn occupy(&self, front: &ActorCell<A::System>, gate: Option<Arc<StartGate>>) {
-        Front::occupy(front, self.count, self.factory.clone(), gate);
+        Front::occupy(front, self.count, self.factory.clone(), gate, &|| ());
     }
 }
 

@@ -19,7 +19,7 @@ use self::{calls::Calls, serving::ClonerActivity};
 use crate::{
     ActorRef, ActorSystem, Context, DistributedActor, Local, WeakLocal,
     cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, PendingMethod, StateOwner, access::TypedActor},
-    lifecycle::{hooks, options::CellOptions},
+    lifecycle::{hooks, options::CellOptions, spawn::announce_and_start},
 };
 
 /// Spawns a server on `system` that runs each call on a clone of its own.
@@ -39,10 +39,8 @@ pub fn spawn_cloned<A: DistributedActor + Clone>(system: &A::System, server: A) 
         let (server, CellCore { system, id, .. }) = parts.take()?;
         Some(TypedActor::state(server, Context::new(system, id, WeakLocal(me.clone(), None))))
     });
-    if A::HAS_ON_START {
-        cell.notify(hooks::start::<A>());
-    }
-    cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
+    let start = if A::HAS_ON_START { Some(hooks::start::<A>()) } else { None };
+    announce_and_start::<A>(&cell, start);
     ActorRef::of_local(Local(cell, None))
 }
 
