@@ -4,7 +4,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    CallError, MemoryStore, Node, Outcome, SystemError,
+    CallError, MemoryStore, Node, Outcome, SpawnOptions, SystemError,
     entities::{Entities, StateStore},
 };
 use futures::future::join_all;
@@ -51,6 +51,25 @@ async fn an_order_is_charged_by_a_service_and_gets_its_result() {
         panic!("{:?}", teller.attempts)
     };
     assert!(first == "anna/17" && one != other);
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_and_stuck_posts_reach_a_service_that_is_closed_to_other_nodes() {
+    let store = MemoryStore::new();
+    let without_bank = shop(Node::builder(), &store).start().await.unwrap();
+    without_bank.entity::<Order>("stuck").place(5).await.unwrap();
+    sleep(20 * 60 * SECOND).await;
+    without_bank.shutdown().await;
+
+    let node = shop(Node::builder(), &store).start().await.unwrap();
+    let teller = Teller::default();
+    node.register("bank", &node.spawn_with(teller.clone(), SpawnOptions::new().local_only())).unwrap();
+    node.entity::<Order>("new").place(5).await.unwrap();
+    until("both posts arrive", async || teller.attempts.lock().unwrap().len() == 2).await;
+    for key in ["stuck", "new"] {
+        let order = node.entity::<Order>(key);
+        until("the reply arrives", async || order.stage().await == Ok(Stage::Charged(5, Ok(Receipt(5))))).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{
-    ActorId, ActorRef, AnyLocal, BoxFuture, CallScope, Callable, DistributedActor, EntitySystem, IncomingCall,
+    ActorId, ActorRef, AnyLocal, BoxFuture, CallScope, Callable, DistributedActor, EntitySystem, Header, Incoming,
     MethodInfo, NameTable, PostAddress, Signature, SystemError,
 };
 use actor_entity::{Attempt, Delivery, EntityId, Receipt};
@@ -204,14 +204,15 @@ fn run(
         written = Some(Arc::default());
     }
     decoder.set_written(written);
-    let mut call = IncomingCall::new(Delivery::TIME_MAX);
+    let mut header = Header::new(Delivery::TIME_MAX);
     if method.uses_context() {
         let peer = link.and_then(|link| link.caller()?.peer().cloned());
-        call.parent = CallScope::of_post(attempt.id(), inner.mint_call(), peer);
+        header.parent = CallScope::of_post(attempt.id(), inner.mint_call(), peer);
     }
-    call.once = Some(attempt.reply.clone());
+    let call = Incoming { header, inline: false, once: Some(attempt.reply.clone()) };
     let handler = NodeHandler::Recorded(method, attempt.reply);
-    NameTable::scope(names.as_ref(), || actor.execute(method, decoder, handler, call));
+    // `execute` would refuse a service that is `local_only`. Only this node can post to a service: see `receive_from`.
+    NameTable::scope(names.as_ref(), || actor.serve(method, decoder, handler, call));
     Ok(own)
 }
 
