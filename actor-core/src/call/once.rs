@@ -175,6 +175,7 @@ const LOST: u8 = 2;
 /// The reply to a call that is to take effect once. The encoded result can be stored before it is sent.
 pub struct OnceReply {
     id: OnceId,
+    pub(crate) is_post: bool,
     /// Set for a post to an entity, whose `id` means nothing.
     pub(crate) mark: Option<PostMark>,
     wants_result: bool,
@@ -234,7 +235,7 @@ impl OnceState {
 impl OnceReply {
     /// Creates the reply to the call with this id.
     pub fn new(id: OnceId, deliver: impl FnOnce(Result<Bytes, SystemError>) + Send + 'static) -> Arc<Self> {
-        Arc::new(Self { id, mark: None, wants_result: true, state: OnceState::new(Box::new(deliver)) })
+        Arc::new(Self { id, is_post: false, mark: None, wants_result: true, state: OnceState::new(Box::new(deliver)) })
     }
 
     /// Creates the reply to a post. One to an entity has a `mark`.
@@ -244,7 +245,7 @@ impl OnceReply {
         deliver: impl FnOnce(Result<Bytes, SystemError>) + Send + 'static,
     ) -> Arc<Self> {
         let id = OnceId { caller: 0, number: 0, oldest: 0 };
-        Arc::new(Self { id, mark, wants_result, state: OnceState::new(Box::new(deliver)) })
+        Arc::new(Self { id, is_post: true, mark, wants_result, state: OnceState::new(Box::new(deliver)) })
     }
 
     /// Returns `false` if an empty result may be recorded in place of the real one.

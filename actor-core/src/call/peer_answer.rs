@@ -1,11 +1,16 @@
 //! The answer to a call from another node.
 
-use std::{any::TypeId, sync::Mutex};
+use std::{
+    any::TypeId,
+    sync::{Arc, Mutex},
+};
 
 use actor_wire::{lock, system_error};
 
 use super::reply_cell::ReplyReceiver;
-use crate::{ActorSystem, Outcome, ResultHandler, SystemError, SystemFailure, system::any_result::AnyResult};
+use crate::{
+    ActorSystem, OnceReply, Outcome, ResultHandler, SystemError, SystemFailure, system::any_result::AnyResult,
+};
 
 /// The result handler of a call from another node. `None` once it was used.
 pub(crate) struct PeerAnswer<S: ActorSystem>(Mutex<Option<Answering<S>>>, PanicPolicy);
@@ -124,5 +129,34 @@ impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
             }
             None => {}
         }
+    }
+}
+
+/// The answer to a call that is to take effect once. Its `handler` records the result in `once`, which sends it.
+///
+/// A job that fails may be dropped before its failure is reported. This keeps the handler until then: one that is dropped
+/// without an answer reports that its actor has stopped.
+pub(crate) struct OnceAnswer<S: ActorSystem> {
+    pub(crate) once: Arc<OnceReply>,
+    pub(crate) handler: Arc<PeerAnswer<S>>,
+}
+
+impl<S: ActorSystem> ReplyReceiver for OnceAnswer<S> {
+    fn begin(&self) -> bool {
+        self.once.begin()
+    }
+
+    fn fail(&self, error: SystemError) {
+        ReplyReceiver::fail(&*self.once, error.clone());
+        // The caller has its answer, but the system counts failures at the handler.
+        self.handler.fail(error);
+    }
+
+    fn hold(&self) {
+        self.once.hold();
+    }
+
+    fn release(&self) {
+        self.once.release();
     }
 }

@@ -18,7 +18,7 @@ use crate::{
         enqueue::{EnqueueMode, Tried},
         header::Header,
         parts::CallParts,
-        peer_answer::{PanicPolicy, PeerAnswer},
+        peer_answer::{OnceAnswer, PanicPolicy, PeerAnswer},
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
@@ -228,7 +228,7 @@ impl<S: ActorSystem> RemoteCaller<S> {
     fn wait_for(&mut self, header: Header, once: Option<Arc<OnceReply>>) -> (Receiver<S>, Box<CallParts>) {
         let answer = Arc::new(PeerAnswer::new(self.handler.take(), self.panics));
         let receiver: Arc<dyn ReplyReceiver> = match &once {
-            Some(once) => once.clone(),
+            Some(once) => Arc::new(OnceAnswer { once: once.clone(), handler: answer.clone() }),
             None => answer.clone(),
         };
         let mut parts = CallParts::of_call(receiver, header);

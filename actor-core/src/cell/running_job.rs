@@ -659,9 +659,9 @@ fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
 /// Checks that the call still has to run. The error says why not; it is `None` if the caller has given up.
 #[inline]
 fn is_wanted(call: &CallParts, now: Option<Instant>) -> Result<(), Option<SystemError>> {
-    // A local caller would give up by itself, but only if its call is polled.
-    let may_expire = call.is_local || call.cancel.is_some() || call.answer.is_none() || call.purpose == Purpose::Input;
-    if may_expire && call.header.deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now) {
+    let is_overdue = call.header.deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now);
+    // A post is sent until it has run. If it expired, it would only lose its place in the queue.
+    if is_overdue && !call.once.as_ref().is_some_and(|once| once.is_post) {
         return Err(Some(call.header.deadline_passed(Outcome::NotExecuted)));
     }
     if call.cancel.as_ref().is_some_and(CancelToken::is_cancelled) {

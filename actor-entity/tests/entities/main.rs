@@ -23,6 +23,7 @@ mod live;
 mod memory;
 mod moves;
 mod once;
+mod once_queued;
 mod one_node;
 mod operations;
 mod post_operations;
