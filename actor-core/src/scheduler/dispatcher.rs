@@ -12,11 +12,10 @@ use std::{
     pin::Pin,
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
     task::{Context as TaskContext, Poll, Wake, Waker},
-    thread,
 };
 
 use actor_wire::{
-    OnDrop, lock, now,
+    lock, now,
     runtime::{AbortHandle, Handle},
     try_lock, wake,
 };
@@ -28,6 +27,7 @@ use super::{
     future_set::FutureSet,
     inline::begin_to_run,
     pool::{Ready, ReadyPool},
+    runtime_thread,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
 };
 use crate::{
@@ -71,9 +71,11 @@ impl Dispatcher {
     ///
     /// Its methods may call `blocking_recv`, `Runtime::block_on`, and libraries that use them.
     ///
-    /// Timers and sockets are those of the runtime in which this function is called. The thread ends with that runtime
-    /// at the latest. If the runtime's clock is paused, time still passes while the thread works: use
-    /// [`new`](Self::new) for repeatable runs in virtual time.
+    /// Timers and sockets are those of the runtime in which this function is called. If the runtime's clock is paused,
+    /// time still passes while the thread works: use [`new`](Self::new) for repeatable runs in virtual time.
+    ///
+    /// The thread ends with that runtime at the latest. The runtime's end, as when `main` returns, waits up to 5 s for a
+    /// method that blocks, and for the `Drop` of actors that have ended.
     ///
     /// # Errors
     /// Fails with the errors of [`std::thread::Builder::spawn`], if called outside a tokio runtime, and with
@@ -102,12 +104,13 @@ impl Dispatcher {
         // Set before the thread starts, because the strand clears this flag when it ends.
         lock(&shared.queue).is_driven = true;
         let driver = runtime.clone();
-        thread::Builder::new().name(name).spawn(move || {
+        let run = move || {
             begin();
             strand.drive(&driver);
-        })?;
-        let guard = close_with(&runtime, &shared);
-        Ok(Self(Arc::new(DispatcherHandle { shared, host: DispatcherHost::Thread(guard) })))
+        };
+        let closing = shared.clone();
+        runtime_thread::spawn(&runtime, name, Box::new(run), Box::new(move || closing.close()))?;
+        Ok(Self(Arc::new(DispatcherHandle { shared, host: DispatcherHost::Thread })))
     }
 
     /// Creates a dispatcher for methods that block, on the threads that tokio keeps for such work
@@ -186,7 +189,7 @@ impl Dispatcher {
         let (driver, waker) = {
             let mut queue = lock(&shared.queue);
             queue.tasks.push_back(task);
-            let needs_driver = !queue.is_driven && !matches!(self.0.host, DispatcherHost::Thread(_));
+            let needs_driver = !queue.is_driven && !matches!(self.0.host, DispatcherHost::Thread);
             let driver = if needs_driver {
                 queue.is_driven = true;
                 let is_brief = matches!(self.0.host, DispatcherHost::Pool(..));
@@ -208,7 +211,7 @@ impl Dispatcher {
                 drop(runtime.spawn_blocking(move || strand.drive(&driver)));
             }
             // The thread has ended, so nothing would ever run the task.
-            (DispatcherHost::Thread(_), _) if !lock(&shared.queue).is_driven => shared.abandon(),
+            (DispatcherHost::Thread, _) if !lock(&shared.queue).is_driven => shared.abandon(),
             _ => {}
         }
     }
@@ -233,7 +236,7 @@ impl fmt::Debug for Dispatcher {
         let host = match self.0.host {
             DispatcherHost::System => "System",
             DispatcherHost::Runtime(_) => "Runtime",
-            DispatcherHost::Thread(_) => "Thread",
+            DispatcherHost::Thread => "Thread",
             DispatcherHost::Pool(..) => "Pool",
         };
         f.debug_tuple("Dispatcher").field(&format_args!("{host}")).finish()
@@ -249,16 +252,15 @@ struct DispatcherHandle {
 enum DispatcherHost {
     System,
     Runtime(Handle),
-    /// Holds the task that closes the dispatcher when the runtime ends.
-    Thread(AbortHandle),
-    /// The runtime's threads for blocking work. Holds such a task, too.
+    Thread,
+    /// The runtime's threads for blocking work. Holds the task that closes the dispatcher when the runtime ends.
     #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page has no such threads"))]
     Pool(Handle, AbortHandle),
 }
 
 impl Drop for DispatcherHandle {
     fn drop(&mut self) {
-        if let DispatcherHost::Thread(guard) | DispatcherHost::Pool(_, guard) = &self.host {
+        if let DispatcherHost::Pool(_, guard) = &self.host {
             guard.abort();
         }
         self.shared.change(|queue| queue.is_left = true);
@@ -266,9 +268,10 @@ impl Drop for DispatcherHandle {
 }
 
 /// Has the dispatcher end with `runtime`. Only a task notices that its runtime has been shut down.
+#[cfg(not(target_family = "wasm"))]
 fn close_with(runtime: &Handle, shared: &Arc<DispatcherState>) -> AbortHandle {
     let shared = shared.clone();
-    let close = OnDrop(move || shared.change(|queue| queue.is_over = true));
+    let close = actor_wire::OnDrop(move || shared.close());
     let guard = runtime.spawn(async move {
         let _close = close;
         std::future::pending::<()>().await;
@@ -322,6 +325,11 @@ impl DispatcherState {
     fn try_enter(&self) -> Option<Entered<'_>> {
         let turn = try_lock(&self.turn)?;
         Some(Entered { outer: CURRENT.replace(self.address()), _turn: Some(turn) })
+    }
+
+    /// Has the strand end at once, and drop all that it polls.
+    fn close(&self) {
+        self.change(|queue| queue.is_over = true);
     }
 
     /// Changes the queue, and wakes the strand so that it sees the change.

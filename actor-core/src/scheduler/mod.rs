@@ -15,6 +15,7 @@ pub(crate) mod inline;
 pub(crate) mod next_task;
 pub(crate) mod pool;
 pub(crate) mod round;
+mod runtime_thread;
 pub(crate) mod shelf;
 pub(crate) mod spare_thread;
 pub(crate) mod tick;
