@@ -2,7 +2,7 @@
 
 pub use std::time::Instant;
 use std::{
-    future::poll_fn,
+    future::{pending, poll_fn},
     hash::{BuildHasher, RandomState},
     panic::{AssertUnwindSafe, catch_unwind},
     pin::pin,
@@ -16,6 +16,8 @@ pub use tokio::{
     task::{AbortHandle, Id as TaskId, JoinHandle, coop, spawn, try_id, yield_now},
     time::{Sleep, sleep, sleep_until, timeout, timeout_at},
 };
+
+use crate::FOR_EVER;
 
 /// Reports a panic to a future that waits for another task, and would otherwise wait forever.
 ///
@@ -40,15 +42,22 @@ pub fn now() -> Instant {
 
 /// Waits until `deadline`, or until the current runtime has ended. For futures that may outlive that runtime.
 ///
-/// A runtime that ends lets all its timers elapse, and a `Sleep` panics if it is polled after that.
+/// A deadline that stands for "no limit" gets no timer. A paused clock would jump to it while another thread works.
 pub fn sleep_until_or_end(deadline: tokio::time::Instant) -> impl Future<Output = ()> + Send {
-    // Created outside of the future, so that the timer belongs to the caller's runtime, wherever it is polled.
+    // Created outside of the future, so that both belong to the caller's runtime, wherever they are polled.
     let sleep = sleep_until(deadline);
+    // "No limit" is a century from its start. Some of that has passed, for example if a nested call inherits it.
+    let is_unlimited = deadline.into_std().saturating_duration_since(now()) > FOR_EVER / 2;
+    let idle_task = if is_unlimited { Some(IdleTask(spawn(pending()))) } else { None };
     async move {
+        if let Some(mut task) = idle_task {
+            return drop((&mut task.0).await);
+        }
         let mut sleep = pin!(sleep);
         // Registers the timer, which elapses at once if the runtime has ended already.
         sleep.as_mut().reset(deadline);
         poll_fn(|cx| {
+            // A runtime that ends lets all its timers elapse, and a `Sleep` panics if it is polled after that.
             if sleep.is_elapsed() {
                 // Uses up some of the task's budget, as a `Sleep` would. Otherwise a loop of such waits never yields.
                 return coop::poll_proceed(cx).map(|budget| budget.made_progress());
@@ -57,6 +66,15 @@ pub fn sleep_until_or_end(deadline: tokio::time::Instant) -> impl Future<Output 
             catch_unwind(AssertUnwindSafe(|| sleep.as_mut().poll(cx))).unwrap_or(Poll::Ready(()))
         })
         .await;
+    }
+}
+
+/// A task that ends only with its runtime, or when this is dropped.
+struct IdleTask(JoinHandle<()>);
+
+impl Drop for IdleTask {
+    fn drop(&mut self) {
+        self.0.abort();
     }
 }
 
