@@ -228,9 +228,10 @@ impl MethodInfo {
         self.parts.is_exclusive
     }
 
-    /// Returns `true` if a parameter's type is written with `Streaming<..>`.
+    /// Returns `true` if a parameter's type is written with the word `Streaming`.
     ///
-    /// Such a method runs for as long as the stream does, so the default timeout does not apply to its calls.
+    /// This misses a stream in a field or behind an alias, and it also matches other types with that word in their names.
+    /// [`MethodTypes::schema`](crate::MethodTypes::schema) shows what the parameters really hold.
     #[must_use]
     pub const fn takes_stream(&self) -> bool {
         self.takes_stream

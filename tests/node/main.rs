@@ -24,6 +24,7 @@ mod connections;
 mod contract;
 mod credentials;
 mod cycles;
+mod default_timeouts;
 mod determinism;
 mod ends;
 mod errors;

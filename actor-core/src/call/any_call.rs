@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     ActorSystem, Arguments, CallResult, Callable, FailureOf, Header, InvocationDecoder, Method, MethodInfo,
-    MethodTypes, SystemError,
+    MethodTypes, Schema, SystemError,
     cell::{ActorCell, AnyActor, Enqueued, Job, MethodTable, Refused, ViewOf},
     system::{
         any_result::{AnyResult, Awaited, ResultSlot},
@@ -29,6 +29,9 @@ pub(crate) struct MethodFacts {
     info: &'static MethodInfo,
     instance: Option<Instance>,
     pub(crate) types: MethodTypes,
+    /// Describes the arguments alone. `None` for a method under `#[local]`.
+    pub(crate) argument_schemas: Option<fn(with_defaults: bool) -> Vec<Schema>>,
+    pub(crate) arguments_need_drop: bool,
     pub(crate) delegates: bool,
     pub(crate) can_wait: bool,
     /// `true` if a caller may try to begin the method on its own task, with `ActorCell::try_begin`.
@@ -103,6 +106,8 @@ impl<M: Method<A>, A: ?Sized + Callable> TypedCall<M, A> {
         info: M::INFO,
         instance: M::INSTANCE,
         types: types_of::<A, M>(),
+        argument_schemas: if M::INFO.is_local() { None } else { Some(M::Args::schemas) },
+        arguments_need_drop: std::mem::needs_drop::<M::Args>(),
         delegates: M::DELEGATES,
         can_wait: M::CAN_WAIT,
         may_begin_now: may_begin_now::<M, A>(),

@@ -33,6 +33,7 @@ pub(crate) mod result_to;
 pub(crate) mod scope;
 pub(crate) mod spans;
 pub(crate) mod start_joins;
+pub(crate) mod stream_arguments;
 pub(crate) mod target;
 pub(crate) mod trace;
 mod unawaited;
@@ -104,16 +105,18 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         Self { target, args: Some(args), options, stage: CallStage::New, reply: None }
     }
 
-    /// Returns the call as a future of its own, which keeps its target.
-    fn into_owned(self) -> BoxFuture<'static, CallResult<M, A>>
+    /// Returns the call as a future of its own, which keeps its target. It goes on with the call that polls it, and so
+    /// has the same deadline.
+    fn into_delegated(self) -> BoxFuture<'static, CallResult<M, A>>
     where
         A: 'static,
     {
-        let Self { target, args, options, stage: CallStage::New, .. } = self else {
+        let Self { target, args, mut options, stage: CallStage::New, .. } = self else {
             return Box::pin(std::future::ready(Err(CallError::System(begun_already(info_of!(M, A)).into()))));
         };
         let target = target.clone();
         Box::pin(async move {
+            options.keep_deadline();
             let call = Call::<M, A> { target: &target, args, options, stage: CallStage::New, reply: None };
             call.await
         })
@@ -178,7 +181,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
             // The result of a short `fn` is written where the caller wants it, because moving it is expensive: see `args`.
             let mut result = ResultSlot(None);
             let info = info_of!(M, A);
-            let open = &mut || options.open_local(&local.0);
+            let open = &mut || options.open_local(&local.0, TypedCall::<M, A>::FACTS);
             let run = &mut |actor: &mut dyn AnyActor<A::System>| {
                 run_method::<M, A>(local.1, actor, args, &mut result, &mut InPlace)
             };
@@ -288,13 +291,16 @@ impl<T: Send + 'static> Delegated<T> {
     /// Replies with the result of a call of another actor.
     ///
     /// Such calls begin in the order in which their methods have returned.
+    ///
+    /// The call has the deadline of the original call, unless you give it a shorter [`timeout`](Call::timeout). A one-way
+    /// message without a deadline leaves it the usual timeout.
     pub fn to<M, A>(call: Call<'_, M, A>) -> Self
     where
         A: ?Sized + Callable + 'static,
         M: Method<A, Reply: Reply<RequirementOf<A>, Declared = T>>,
     {
         let panics = PanicPolicy::of(call.target.system());
-        let call = call.into_owned();
+        let call = call.into_delegated();
         Self(ReplySource::Later(Box::pin(async move {
             let result = match call.await {
                 Ok(value) => Ok(value),

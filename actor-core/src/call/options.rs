@@ -6,11 +6,13 @@ use actor_wire::{FOR_EVER, Instant, RareFields, lock, now};
 use tracing::Span;
 
 use super::{
+    any_call::MethodFacts,
     frame::{current_metadata, current_trace, has_trace_or_metadata},
     header::Header,
     metadata::Metadata,
     parts::Unsent,
     spans::{caller_span, message_has_span},
+    stream_arguments::{takes_stream, takes_stream_here},
     target::Callee,
     trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
 };
@@ -25,6 +27,10 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     /// Without this, the system's default applies (10 s), or 1 h if the method takes a `Streaming`. A local actor may have
     /// [a default of its own](crate::SpawnOptions::call_timeout). A call made by a method never gets more time than that method
     /// has left.
+    ///
+    /// The stream may be anywhere in an argument, such as in a field. In three cases, it counts only if the parameter's type
+    /// is written with `Streaming`: in a part of unknown structure, such as a tagged enum; for a method under `#[local]`; and
+    /// for a local call in a program with `panic = "abort"`.
     ///
     /// A timeout above `Limits::call_deadline_max` (1 h) is shortened to that, and the node warns of it once. The actor's node
     /// shortens it to its own limit, too.
@@ -123,13 +129,43 @@ impl CallOptions {
     }
 
     /// Opens a call of a local actor, which may have a timeout of its own.
-    pub(crate) fn open_local<S: ActorSystem>(&self, actor: &ActorCell<S>) -> Result<Header, SystemError> {
+    pub(crate) fn open_local<S: ActorSystem>(
+        &self,
+        actor: &ActorCell<S>,
+        method: &'static MethodFacts,
+    ) -> Result<Header, SystemError> {
         let settings = actor.system.settings();
-        let timeout = match actor.call_timeout() {
-            None => self.timeout_on(settings),
-            Some(of_actor) => self.timeout_beside(of_actor, settings),
+        let timeout = if self.timeout.is_none() && takes_stream_here(method, &actor.system) {
+            timeout_for_stream(settings, actor.call_timeout())
+        } else if let Some(of_actor) = actor.call_timeout() {
+            self.timeout_beside(of_actor, settings)
+        } else {
+            self.timeout_on(settings)
         };
         self.open_within(&actor.system, timeout)
+    }
+
+    /// Opens a call whose arguments are encoded.
+    pub(crate) fn open_encoded(
+        &self,
+        system: &impl ActorSystem,
+        method: &'static MethodFacts,
+    ) -> Result<Header, SystemError> {
+        let timeout = if self.timeout.is_none() && takes_stream(method, system) {
+            timeout_for_stream(system.settings(), None)
+        } else {
+            self.timeout_on(system.settings())
+        };
+        self.open_within(system, timeout)
+    }
+
+    /// Makes the deadline of the running method the default, even if that is later than the usual one.
+    pub(super) fn keep_deadline(&mut self) {
+        if self.timeout.is_none()
+            && let Some(deadline) = CallScope::current().and_then(|scope| scope.deadline())
+        {
+            self.timeout = Some(deadline.saturating_duration_since(now()));
+        }
     }
 
     /// Returns the caller's timeout, or else the system's default, within the system's limit.
@@ -183,33 +219,19 @@ impl CallOptions {
         Ok(header)
     }
 
-    /// Opens a call that waits in a mailbox of this process.
-    pub(super) fn open_queued<S: ActorSystem>(
-        &mut self,
-        actor: &ActorCell<S>,
-        method: &'static MethodInfo,
-    ) -> Result<Header, SystemError> {
-        // A method that takes a stream runs for as long as the stream does.
-        if method.takes_stream() && self.timeout.is_none() {
-            let of_actor = actor.call_timeout().unwrap_or_default();
-            self.timeout = Some(actor.system.settings().call_timeout_max.max(of_actor));
-        }
-        self.open_local(actor)
-    }
-
     /// Opens a call to another node, and its span.
     pub(super) fn open_remote<S: ActorSystem>(
         &mut self,
         callee: Callee<'_, S>,
-        method: &'static MethodInfo,
+        method: &'static MethodFacts,
+        info: &'static MethodInfo,
     ) -> Result<Header, SystemError> {
-        self.allow_for_streams(callee.system, method);
-        let span = self.span(callee.system.settings(), method, callee.id);
-        let mut header = self.open(callee.system)?;
+        let span = self.span(callee.system.settings(), info, callee.id);
+        let mut header = self.open_encoded(callee.system, method)?;
         callee.add_credential(&mut header);
         if callee.may_move_here() {
             // A stream cannot be sent twice.
-            let retry_until = if method.takes_stream() { None } else { header.deadline };
+            let retry_until = if takes_stream(method, callee.system) { None } else { header.deadline };
             self.extras.get_or_insert_default().retry_until = retry_until;
         }
         if span.is_some() {
@@ -226,14 +248,6 @@ impl CallOptions {
     #[inline]
     pub(super) fn take_span(&mut self) -> Option<Span> {
         self.extras.as_mut()?.span.take()
-    }
-
-    /// Makes the longest timeout the default for a method that takes a stream, which runs as long as the stream does.
-    #[inline]
-    fn allow_for_streams(&mut self, system: &impl ActorSystem, method: &MethodInfo) {
-        if method.takes_stream() && self.timeout.is_none() {
-            self.timeout = Some(system.settings().call_timeout_max);
-        }
     }
 
     /// Opens a one-way message. It starts a new chain of calls, and the deadline of the sending method does not apply
@@ -350,4 +364,11 @@ impl CallOptions {
         let trace = own.or(inherited)?;
         Some(trace.child(system.mint_call_id()))
     }
+}
+
+/// Returns the default for a method that takes a stream: the system's longest timeout, or the actor's own if that is longer.
+#[cold]
+fn timeout_for_stream(settings: &Settings, of_actor: Option<Duration>) -> Duration {
+    let longest = settings.call_timeout_max.max(of_actor.unwrap_or_default());
+    longest.min(FOR_EVER)
 }

@@ -85,8 +85,8 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         }
         let Some(actor) = self.callee.local() else { return self.remote(cx) };
         if matches!(mode, StartMode::MayRunNow) && !self.method.can_wait {
-            let Self { call, options, info, .. } = self;
-            let open = &mut || options.open_local(actor);
+            let Self { call, options, method, info, .. } = self;
+            let open = &mut || options.open_local(actor, method);
             match actor.try_run(info, options.passes_nothing_on(), open, &mut |actor| call.run(actor, &mut InPlace)) {
                 Tried::Ran => return self.returned(),
                 Tried::Refused(error) | Tried::Panicked(error) => return self.failed(error.into()),
@@ -110,7 +110,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     #[inline]
     fn queue(&mut self, actor: &'a ActorCell<S>, cx: &mut Context<'_>) -> Ended<S> {
         actor.note_call(self.info);
-        let mut header = match self.options.open_queued(actor, self.info) {
+        let mut header = match self.options.open_local(actor, self.method) {
             Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };
@@ -163,7 +163,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     fn remote(&mut self, cx: &mut Context<'_>) -> Ended<S> {
         let Callee { system, id, .. } = self.callee;
         let info = self.info;
-        let header = match self.options.open_remote(self.callee, info) {
+        let header = match self.options.open_remote(self.callee, self.method, info) {
             Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };

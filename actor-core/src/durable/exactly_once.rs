@@ -260,8 +260,8 @@ async fn repeat_untyped<S: ActorSystem>(
     let info = method.info();
     check_encodable(info, "`exactly_once` encodes the arguments to repeat the call")?;
     let header = match callee.local() {
-        Some(actor) => options.open_local(actor)?,
-        None => options.open(system)?,
+        Some(actor) => options.open_local(actor, method)?,
+        None => options.open_encoded(system, method)?,
     };
     let mut deadline = header.end();
     let given = by.map(|by| given_id(by, callee, info, repeated)).transpose()?;

@@ -4,13 +4,16 @@ use std::{any::Any, fmt, future::poll_fn, marker::PhantomData, pin::Pin, time::D
 
 use super::exactly_once::copied;
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DistributedActor,
-    FailureOf, IdOf, Method, MethodInfo, SpawnSystem, SystemError, Target, ThrownOf, ValueOf,
+    ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DecodeContext,
+    DistributedActor, FailureOf, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target, ThrownOf,
+    ValueOf,
     call::{CallStage, begun_already},
     call::{
+        any_call::TypedCall,
         frame::{MethodFrame, within},
         local_only::check_encodable,
         record,
+        stream_arguments::takes_stream,
         trace::TRACE_STATE,
     },
     system::{
@@ -163,6 +166,14 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
     #[doc(hidden)]
     pub fn method(&self) -> &'static MethodInfo {
         info_of!(M, A)
+    }
+
+    /// Returns `true` if the method takes or returns a stream.
+    #[doc(hidden)]
+    pub fn has_streams(&self) -> bool {
+        let method = TypedCall::<M, A>::FACTS;
+        let context = DecodeContext::new(self.system().clone());
+        takes_stream(method, self.system()) || Signature::of(self.method(), method.types, &context).returns_stream
     }
 
     /// Returns the time that the caller has for the first result.

@@ -323,3 +323,35 @@ async fn a_refused_peer_does_not_learn_which_methods_an_entity_has() {
     let refused = later.average().await;
     assert!(matches!(refused, Err(CallError::System(SystemError::Unauthorized { .. }))), "{refused:?}");
 }
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct StreamingQuality(String);
+
+#[derive(Serialize, Deserialize)]
+struct Film(distributed_actor::Streaming<u8>);
+
+#[derive(Default, Serialize, Deserialize)]
+struct Cinema;
+
+#[distributed_actor]
+impl Cinema {
+    #[distributed]
+    fn offer(&self, wanted: StreamingQuality) -> StreamingQuality {
+        wanted
+    }
+
+    #[distributed]
+    fn shows(&self) -> Film {
+        Film(distributed_actor::Streaming::new(futures::stream::empty()))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_live_method_is_refused_for_a_stream_and_not_for_the_name_of_a_type() {
+    let node = Node::builder().entities::<Cinema>(distributed_actor::MemoryStore::new()).start().await.unwrap();
+    let cinema = node.entity::<Cinema>("rex");
+    let high = || StreamingQuality("high".into());
+    assert_eq!(cinema.offer(high()).live().await.unwrap().next().await, Some(Ok(high())));
+    let error = cinema.shows().live().await.err().unwrap();
+    assert!(error.to_string().contains("neither takes nor returns a stream"), "{error}");
+}

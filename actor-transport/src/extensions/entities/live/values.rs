@@ -92,7 +92,7 @@ fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     if !entity.is_entity() {
         return refuse("only an entity has live values; an ordinary actor can return the stream of a `Publisher`");
     }
-    if method.is_exclusive() || method.takes_stream() || method.result().contains("Streaming") {
+    if method.is_exclusive() || query.has_streams() {
         return refuse("a live method takes `&self`, and neither takes nor returns a stream");
     }
     let user = query.metadata().find(|(key, _)| *key == USER).map(|(_, value)| value.into());
