@@ -168,8 +168,8 @@ pub enum SystemError {
     /// The actor has ended, or never existed. Not executed.
     #[error("no actor {actor}{}", unless_explained(.actor))]
     UnknownActor {
-        /// The id that was called, as printed. If the actor could not start, or its node was dropped, that follows in
-        /// parentheses.
+        /// The id that was called, as printed. If the actor has failed or could not start, or has lost its node or its
+        /// runtime, that may follow in parentheses.
         #[serde(serialize_with = "concealed::from_address_on")]
         actor: Box<str>,
     },
@@ -514,13 +514,13 @@ impl SystemError {
     }
 }
 
-/// Returns the usual reason why an actor is unknown, unless its id comes [with a cause](SystemError::ended_because).
+/// Returns the usual reasons why an actor is unknown, unless its id comes [with a cause](SystemError::ended_because).
 fn unless_explained(actor: &str) -> &'static str {
     if actor.contains(" (") {
         return "";
     }
-    ": it has ended or never existed (an actor ends once the last reference to it was dropped, unless `retain` or \
-     `register` keeps it)"
+    ": it has ended or never existed (an actor ends if it is stopped or panics, or once the last reference to it was \
+     dropped, unless `retain` or `register` keeps it)"
 }
 
 fn bad_address(address: &str, why: &str) -> String {

@@ -1,4 +1,4 @@
-//! A plain thread that waits for a node gets an answer when the node's runtime is dropped.
+//! A plain thread that waits for a node gets an answer when the node's runtime is dropped, and actors finish their `Drop`.
 
 use std::{
     future::{pending, poll_fn},
@@ -9,10 +9,13 @@ use std::{
         mpsc,
     },
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use distributed_actor::{ActorRef, Node, Outcome, Streaming, SystemError, Terminated, distributed_actor};
+use distributed_actor::{
+    ActorRef, Dispatcher, Node, Outcome, SpawnOptions, Streaming, SystemError, Terminated, distributed_actor,
+    standalone,
+};
 use futures::StreamExt;
 use tokio::runtime::{Builder, Runtime};
 
@@ -200,5 +203,121 @@ fn a_call_that_waits_for_its_server_fails() {
         call.recv_timeout(LONG).unwrap().unwrap_err();
         message.recv_timeout(LONG).unwrap().unwrap_err();
         on_thread(async move { node.shutdown().await }).recv_timeout(LONG).unwrap();
+    }
+}
+
+#[test]
+fn a_client_that_has_outlived_its_runtime_says_so() {
+    let [next, elsewhere] = runtimes();
+    for kind in ["plain", "cloned", "pool", "remote", "service"] {
+        for (runtime, was_used) in [false, true].into_iter().flat_map(|used| runtimes().map(|runtime| (runtime, used)))
+        {
+            let server = elsewhere.block_on(Node::builder().listen("mem://?").start()).unwrap();
+            let node = runtime.block_on(Node::builder().start()).unwrap();
+            let actor = runtime.block_on(spawn(&node, &server, kind, Sleeper::default()));
+            let call = || actor.nap(Duration::ZERO, false);
+            if was_used {
+                runtime.block_on(call()).unwrap();
+            }
+            drop(runtime);
+            if actor.is_local() {
+                // This call ends the idle actor.
+                next.block_on(call()).unwrap_err();
+            }
+            let errors = [
+                system(next.block_on(call())),
+                system(block_on(call())),
+                system(next.block_on(call().exactly_once())),
+                next.block_on(call().cast()).unwrap_err(),
+            ];
+            for error in errors {
+                assert!(error.to_string().contains("the runtime that"), "{kind}, used: {was_used}: {error}");
+                assert_eq!(error.outcome(), Outcome::NotExecuted);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_call_without_a_deadline_ends_with_the_runtime() {
+    for runtime in runtimes() {
+        let node = runtime.block_on(Node::builder().call_timeout(Duration::MAX).start()).unwrap();
+        let (actor, _never_spawned) = node.reserve::<Sleeper>();
+        let call = on_thread(async move { actor.hang().await });
+        drop(runtime);
+        assert_eq!(system(call.recv_timeout(LONG).unwrap()).outcome(), Outcome::NotExecuted);
+    }
+}
+
+/// Counts the states that were saved, which takes real time.
+struct Saver(Arc<AtomicUsize>);
+
+#[distributed_actor]
+impl Saver {
+    #[distributed]
+    fn work(&self, time: Duration) {
+        thread::sleep(time);
+    }
+}
+
+impl Drop for Saver {
+    fn drop(&mut self) {
+        thread::sleep(Duration::from_millis(20));
+        self.0.fetch_add(1, SeqCst);
+    }
+}
+
+#[test]
+fn the_end_of_a_runtime_waits_for_the_drop_of_actors_on_other_threads() {
+    for way in ["dropped", "busy", "in a task", "registered", "standalone", "standalone, leaked"] {
+        for runtime in runtimes() {
+            let saved = Arc::<AtomicUsize>::default();
+            runtime.block_on(async {
+                let node = Node::builder().start().await.unwrap();
+                let dispatchers = [Dispatcher::thread("one"), Dispatcher::thread("two"), Dispatcher::blocking()];
+                for dispatcher in dispatchers {
+                    let options = SpawnOptions::new().dispatcher(&dispatcher.unwrap());
+                    let saver = match way.starts_with("standalone") {
+                        true => standalone::spawn_with(Saver(saved.clone()), options),
+                        false => node.spawn_with(Saver(saved.clone()), options),
+                    };
+                    saver.work(Duration::ZERO).await.unwrap();
+                    match way {
+                        "busy" => saver.work(Duration::from_millis(20)).send().unwrap(),
+                        "in a task" => {
+                            let held = (node.clone(), saver);
+                            tokio::spawn(async move { (pending::<()>().await, held) });
+                        }
+                        "registered" => node.register(&saver.id().to_string(), &saver).unwrap(),
+                        "standalone, leaked" => std::mem::forget(saver),
+                        _ => {}
+                    }
+                }
+            });
+            drop(runtime);
+            assert_eq!(saved.load(SeqCst), 3, "{way}");
+        }
+    }
+}
+
+#[test]
+fn methods_that_block_forever_share_one_limit_at_the_end_of_their_runtime() {
+    let [runtime, _] = runtimes();
+    let sleeper = Sleeper::default();
+    let mut releases = Vec::new();
+    runtime.block_on(async {
+        for _ in 0..8 {
+            let options = SpawnOptions::new().dispatcher(&Dispatcher::thread("stuck").unwrap());
+            let (release, released) = mpsc::channel();
+            standalone::spawn_with(sleeper.clone(), options).block(released).send().unwrap();
+            releases.push(release);
+        }
+        until(|| sleeper.0.load(SeqCst) == 8).await;
+    });
+    let begun = Instant::now();
+    drop(runtime);
+    assert!((Duration::from_secs(5)..LONG).contains(&begun.elapsed()), "{:?}", begun.elapsed());
+    for release in releases {
+        release.send(()).unwrap();
     }
 }

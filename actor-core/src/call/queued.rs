@@ -131,7 +131,9 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
         let Some(deadline) = self.reply.deadline else { return Poll::Pending };
         ready!(self.expiry.poll(&self.actor.system, deadline, cx));
         let after = self.reply.timeout;
-        let never_began = SystemError::Deadline { after, outcome: Outcome::NotExecuted };
+        // The end of the runtime ends the timer, too.
+        let never_began =
+            self.actor.lost_runtime().unwrap_or(SystemError::Deadline { after, outcome: Outcome::NotExecuted });
         let running = SystemError::Deadline { after, outcome: Outcome::Unknown };
         Poll::Ready(self.give_up(never_began, running))
     }

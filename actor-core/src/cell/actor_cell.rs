@@ -16,7 +16,7 @@ use super::{
     task::{ActorTask, Rest},
 };
 use crate::{
-    ActorSystem, BoxFuture, DeadLetter, Ending, ExitReason, MethodInfo, Outcome, SystemError, Terminated, WeakAnyLocal,
+    ActorSystem, BoxFuture, DeadLetter, Ending, ExitReason, MethodInfo, SystemError, Terminated, WeakAnyLocal,
     call::{
         blocked::may_block_child,
         enqueue::Stop,
@@ -405,6 +405,9 @@ impl<S: ActorSystem> ActorCell<S> {
         {
             statistics.ended(&self.id, (self.actor_type.name)(), reason);
         }
+        if !reason.is_normal() {
+            self.note_abnormal_end(reason);
+        }
     }
 
     /// Moves the arguments of waiting messages from the state back to the mailbox, which outlives the state.
@@ -551,53 +554,6 @@ impl<S: ActorSystem> ActorCell<S> {
         }
         // This drops the arguments, which are user data. A panic of their `Drop` must not keep the actor from ending.
         drop_safely(job);
-    }
-
-    /// Returns the error for jobs that will not run, because the actor stops.
-    #[cold]
-    pub(crate) fn stopped(&self) -> SystemError {
-        self.start_failure().unwrap_or(SystemError::ActorStopped { outcome: Outcome::NotExecuted })
-    }
-
-    /// Returns the error for jobs that are not accepted: the actor has ended, or is without a state.
-    #[cold]
-    pub(super) fn gone_for_now(&self) -> SystemError {
-        if self.may_return() {
-            return self.stopped();
-        }
-        self.unexpected_end().unwrap_or_else(|| SystemError::UnknownActor { actor: self.id.to_string().into() })
-    }
-
-    /// Returns an error that names the cause, if callers could not guess why the actor ends.
-    #[cold]
-    pub(super) fn unexpected_end(&self) -> Option<SystemError> {
-        let dropped = if self.system.settings().is_standalone {
-            "the runtime that it was spawned on has ended"
-        } else {
-            "its node was dropped; keep the `Node` while you use its actors"
-        };
-        if let Some(error) = self.start_failure() {
-            return Some(error);
-        }
-        if internals::was_dropped(&self.system) { Some(SystemError::ended_because(&self.id, &dropped)) } else { None }
-    }
-
-    /// Lets callers read why the actor has not started. If it can get another state, their calls wait for that instead.
-    pub(crate) fn note_start_failure(&self, reason: &ExitReason) {
-        if self.may_return() {
-            return;
-        }
-        let error = SystemError::ended_because(&self.id, &format_args!("it could not start: {reason}"));
-        if let Some(statistics) = self.system.statistics()
-            && !self.is_local_only()
-        {
-            statistics.start_failed(self.id.to_string(), error.clone());
-        }
-        self.listeners().start_failure.get_or_init(|| error);
-    }
-
-    fn start_failure(&self) -> Option<SystemError> {
-        self.listeners.get()?.start_failure.get().cloned()
     }
 
     /// Returns `true` if the actor may get another state.

@@ -16,6 +16,7 @@ mod begin;
 pub(crate) mod caller_polled;
 pub(crate) mod children;
 pub(crate) mod delegating;
+mod end_errors;
 pub(crate) mod execute;
 pub(crate) mod implementation;
 pub(crate) mod input_calls;

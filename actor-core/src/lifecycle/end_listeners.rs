@@ -25,6 +25,8 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) terminated: SetOnce<Terminated>,
     /// The error for callers, if the actor ends because its method under `#[on_start]` has failed.
     pub(crate) start_failure: OnceLock<SystemError>,
+    /// How the actor has ended, if it has failed after its start.
+    pub(crate) abnormal_exit: OnceLock<Exit>,
     pub(crate) input_calls: OnceLock<Arc<InputCalls>>,
     /// Created when the first caller polls a method that waits. In the cell, it would make every actor larger.
     pub(crate) caller_slot: OnceLock<Arc<CallerSlot<S>>>,
@@ -242,6 +244,7 @@ impl<S: ActorSystem> Default for EndListeners<S> {
         Self {
             terminated: SetOnce::new(),
             start_failure: OnceLock::new(),
+            abnormal_exit: OnceLock::new(),
             input_calls: OnceLock::new(),
             caller_slot: OnceLock::new(),
             as_child: OnceLock::new(),

@@ -55,8 +55,8 @@ pub struct Statistics {
     reported: Reported,
     exits: Recent<ExitEvent>,
     failures: Recent<FailureEvent>,
-    /// The ids of actors that could not start, each with the error for its callers.
-    start_failures: Recent<(String, SystemError)>,
+    /// The ids of actors that have failed or could not start, each with the error for its callers.
+    explained_ends: Recent<(String, SystemError)>,
     /// By type, how many actors have failed.
     failed_actors: Mutex<BTreeMap<&'static str, u64>>,
     /// The number of the recording of flows that is under way; zero if there is none.
@@ -317,16 +317,16 @@ impl Statistics {
         self.exits.for_each(look);
     }
 
-    pub(crate) fn start_failed(&self, actor: String, error: SystemError) {
-        self.start_failures.push(|_| (actor, error));
+    pub(crate) fn explain_end(&self, actor: String, error: SystemError) {
+        self.explained_ends.push(|_| (actor, error));
     }
 
-    /// Returns the error for a call of this actor, if it is one of the latest that could not start. Callers on other
-    /// nodes need this, because their references do not keep the actor's cell.
+    /// Returns the error for a call of this actor, if it is one of the latest that have failed or could not start.
+    /// Callers on other nodes need this, because their references do not keep the actor's cell.
     #[doc(hidden)]
-    pub fn start_failure(&self, actor: &str) -> Option<SystemError> {
+    pub fn explained_end(&self, actor: &str) -> Option<SystemError> {
         let mut found = None;
-        self.start_failures.for_each(|(id, error)| {
+        self.explained_ends.for_each(|(id, error)| {
             if id == actor {
                 found = Some(error.clone());
             }
@@ -393,7 +393,7 @@ impl Default for Statistics {
             reported: Reported::default(),
             exits: Recent::default(),
             failures: Recent::default(),
-            start_failures: Recent::default(),
+            explained_ends: Recent::default(),
             failed_actors: Mutex::default(),
             recording: AtomicU64::new(0),
             recordings: AtomicU64::new(0),

@@ -42,6 +42,9 @@ pub trait Internals<S: ActorSystem> {
     /// Returns `true` if the node has stopped its actors because its last handle was dropped. Errors then say so.
     fn was_dropped(&self) -> bool;
 
+    /// Returns `true` if the node's runtime has ended before the node. All its timers then complete at once.
+    fn has_lost_runtime(&self) -> bool;
+
     /// Returns whether the node of a remote actor is connected now. `None` if a watch cannot tell whether the actor is alive.
     fn is_connected_to(&self, id: &S::ActorId) -> Option<bool>;
 

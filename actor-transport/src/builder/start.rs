@@ -48,7 +48,11 @@ impl NodeBuilder {
     /// Returns the future of `start`. It is boxed, so that the programs that await it do not compile it again.
     fn starting(mut self) -> BoxFuture<'static, Result<Node, SystemError>> {
         let sources = mem::take(&mut self.sources);
-        Box::pin(async move { self.begin().await.map(Node::guarded).map_err(|error| with_source(error, &sources)) })
+        Box::pin(async move {
+            let inner = self.begin().await.map_err(|error| with_source(error, &sources))?;
+            inner.start_sentinel();
+            Ok(Node::guarded(inner))
+        })
     }
 
     /// Checks the options, opens the listeners, and starts the node with its extensions.

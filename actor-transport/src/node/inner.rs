@@ -26,7 +26,7 @@ use super::{
     extension::Extensions,
     guests::{Guest, Guests},
     link::memory::Memory,
-    runtimes::{Runtimes, before},
+    runtimes::{Runtimes, before, runtime_has_ended},
 };
 use crate::{
     Address, Limits,
@@ -81,6 +81,8 @@ impl Inner {
             closed: Notify::new(),
             parting: tokio::sync::Mutex::default(),
             was_dropped: AtomicBool::new(false),
+            sentinel: OnceLock::new(),
+            links_made: AtomicU64::new(0),
             // Call numbers have 64 bits and count up from a start that comes from the node's random id.
             next_call: AtomicU64::new((id.to_bits() as u64) | 1),
             once_numbers: OnceNumbers::default(),
@@ -108,6 +110,26 @@ impl Inner {
             1 => NodeStage::Draining,
             _ => NodeStage::Closed,
         }
+    }
+
+    /// Starts the task by which the node notices the end of its runtime.
+    pub(crate) fn start_sentinel(&self) {
+        self.sentinel.get_or_init(|| self.runtimes.run(Box::pin(std::future::pending())).abort_handle());
+    }
+
+    /// Returns `true` if the node's runtime has ended before the node.
+    pub(crate) fn has_lost_runtime(&self) -> bool {
+        match self.sentinel.get() {
+            Some(sentinel) => sentinel.is_finished() && self.stage() != NodeStage::Closed,
+            // Only the end of its runtime drops the node of standalone actors.
+            None => self.was_dropped.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Returns the error of a request that was not sent. If the runtime has ended, that is the true cause: it has dropped
+    /// the node's tasks, and completes all timers at once.
+    pub(crate) fn unless_runtime_has_ended(&self, error: SystemError) -> SystemError {
+        if self.has_lost_runtime() { runtime_has_ended() } else { error }
     }
 
     /// Returns the local actor with this id.

@@ -130,6 +130,10 @@ pub(crate) struct Inner {
     parting: tokio::sync::Mutex<()>,
     /// `true` if the node has closed because its last handle was dropped.
     was_dropped: AtomicBool,
+    /// An idle task that ends with the node or its runtime. tokio reports the end of a runtime only by dropping its tasks.
+    sentinel: OnceLock<AbortHandle>,
+    /// The number of links that the node has made.
+    links_made: AtomicU64,
     next_call: AtomicU64,
     once_numbers: OnceNumbers,
     pub(crate) statistics: Statistics,

@@ -142,10 +142,7 @@ impl Runtimes {
             before(backstop, task).await.map(|joined| match joined.map_err(|error| error.try_into_panic()) {
                 Ok(result) => result,
                 Err(Ok(panic)) => std::panic::resume_unwind(panic),
-                Err(Err(_)) => Err(SystemError::Connect {
-                    address: "another node".into(),
-                    why: "the runtime that the node was started on has ended".into(),
-                }),
+                Err(Err(_)) => Err(runtime_has_ended()),
             })
         };
         done.unwrap_or(Err(SystemError::Deadline { after: time, outcome: Outcome::NotExecuted }))
@@ -188,6 +185,14 @@ impl Future for WatchedTask {
 #[cfg(target_family = "wasm")]
 pub(super) fn block_in_place<T>(run: impl FnOnce() -> T) -> T {
     run()
+}
+
+/// Returns the error for a request that cannot be sent, because the node's runtime has ended.
+pub(super) fn runtime_has_ended() -> SystemError {
+    SystemError::Connect {
+        address: "another node".into(),
+        why: "the runtime that the node was started on has ended".into(),
+    }
 }
 
 fn is_current(runtime: &Handle) -> bool {

@@ -250,6 +250,9 @@ impl Inner {
     fn stop_all(self: &Arc<Self>) -> Vec<Arc<PeerLink>> {
         self.state.store(NodeStage::Closed as u8, Ordering::Release);
         self.closed.notify_waiters();
+        if let Some(sentinel) = self.sentinel.get() {
+            sentinel.abort();
+        }
         watchdog::forget(self);
         for extension in self.extensions.iter() {
             extension.closed();

@@ -249,6 +249,10 @@ impl Internals<Self> for Node {
         self.inner.was_dropped.load(Ordering::Relaxed)
     }
 
+    fn has_lost_runtime(&self) -> bool {
+        self.inner.has_lost_runtime()
+    }
+
     fn is_connected_to(&self, id: &ActorId) -> Option<bool> {
         // Services and entities are found again.
         if self.inner.extensions.route(id).is_some() {

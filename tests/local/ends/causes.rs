@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, Node, Outcome, SystemError, distributed_actor};
+use distributed_actor::{ActorRef, Context, Node, Outcome, SystemError, distributed_actor};
 
 /// Its state has something to drop, so the actor ends in a later turn.
 #[derive(Default)]
@@ -14,6 +14,17 @@ impl Notebook {
     #[distributed]
     fn note(&mut self, entry: u32) {
         self.0.push(entry);
+    }
+
+    #[distributed]
+    fn tear(&self, panics: bool, #[ctx] ctx: &Context<Self>) {
+        assert!(!panics, "expected secret");
+        ctx.fail("secret");
+    }
+
+    #[distributed]
+    fn bind_to(&self, other: ActorRef<Notebook>, #[ctx] ctx: &Context<Self>) {
+        ctx.link(&other);
     }
 }
 
@@ -77,4 +88,24 @@ async fn a_call_right_after_the_node_was_dropped_names_the_node() {
     assert_names(notebook.note(1).send().unwrap_err(), cause);
     assert_names(notebook.note(1).await.unwrap_err(), cause);
     assert_names(starter.work().await.unwrap_err(), cause);
+}
+
+#[tokio::test(start_paused = true)]
+async fn later_callers_read_that_an_actor_has_panicked_or_failed_but_not_the_text() {
+    let [node, client] = Network::seeded(55).nodes().await;
+    for (panics, cause) in [(true, "it has panicked"), (false, "it has failed")] {
+        let torn = node.spawn(Notebook::default());
+        let bound = node.spawn(Notebook::default());
+        bound.bind_to(torn.clone()).await.unwrap();
+        assert_eq!(torn.tear(panics).await.is_err(), panics);
+        bound.terminated().await;
+        for (actor, cause) in [(torn, cause), (bound, "a linked actor")] {
+            assert_names(actor.note(1).send().unwrap_err(), cause);
+            for called in [client.resolve(actor.id()).unwrap(), actor] {
+                let error = called.note(1).await.unwrap_err();
+                assert!(!error.to_string().contains("secret"), "{error}");
+                assert_names(error, cause);
+            }
+        }
+    }
 }

@@ -177,7 +177,8 @@ pub(crate) fn assert_panicked(error: &SystemError, method: &str) {
 pub(crate) async fn assert_gone(node: &Node, actor: &ActorRef<Mortal>, how: Terminated) {
     assert_eq!(actor.terminated().await, how);
     let error = system(actor.run().await);
-    assert!(matches!(&error, SystemError::UnknownActor { actor: id } if **id == *actor.to_string()), "{error:?}");
+    let cause = if how == Terminated::Panicked { " (it has panicked)" } else { "" };
+    assert_eq!(error, SystemError::UnknownActor { actor: format!("{actor}{cause}").into() });
     assert_eq!(error.outcome(), Outcome::NotExecuted);
     assert!(matches!(system(actor.gated().await), SystemError::UnknownActor { .. }));
     assert!(matches!(actor.run().cast().await, Err(SystemError::UnknownActor { .. })));

@@ -81,7 +81,7 @@ impl Node {
         let link = self.link_to(node)?;
         if link.features().is_none() {
             let settled = before(self.inner.runtimes.sleep_until(header.end()), link.settled()).await;
-            settled.ok_or_else(|| header.deadline_passed(Outcome::NotExecuted))?;
+            settled.ok_or_else(|| self.inner.unless_runtime_has_ended(header.deadline_passed(Outcome::NotExecuted)))?;
         }
         match link.features() {
             Some(features) if features & feature::JSON != 0 => Ok(()),
@@ -315,7 +315,10 @@ fn not_here(inner: &Inner, Request { target, method, arguments, .. }: &Request) 
     match (arguments.check(method.name()), inner.local(target).map(|actor| actor.method(method.hash()))) {
         (Err(error), _) => error,
         (_, Ok(None)) => SystemError::UnknownMethod { method: method.name().into() },
-        _ => SystemError::UnknownActor { actor: target.to_string().into() },
+        _ => {
+            let actor = target.to_string();
+            inner.statistics.explained_end(&actor).unwrap_or(SystemError::UnknownActor { actor: actor.into() })
+        }
     }
 }
 

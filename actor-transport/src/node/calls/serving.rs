@@ -172,7 +172,7 @@ impl PeerRequests {
         let actor = self.inner.local(&ActorId::new(self.inner.id, instance)).map_err(|error| match &error {
             // A hook that allows one method has not allowed the peer to know why any actor failed.
             SystemError::UnknownActor { actor } if self.inner.authorize.is_none() && self.inner.admit.is_none() => {
-                self.inner.statistics.start_failure(actor).unwrap_or(error)
+                self.inner.statistics.explained_end(actor).unwrap_or(error)
             }
             _ => error,
         })?;

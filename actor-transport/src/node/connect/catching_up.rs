@@ -111,7 +111,7 @@ impl Inner {
             None => {
                 let unsent = lock(&state.waiting).by_number.remove(&number);
                 if unsent.is_some() {
-                    return Err(call.deadline_passed(Outcome::NotExecuted));
+                    return Err(self.unless_runtime_has_ended(call.deadline_passed(Outcome::NotExecuted)));
                 }
                 // `release` has just taken the request, and is about to hand it back.
                 sent.await

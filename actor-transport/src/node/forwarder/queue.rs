@@ -136,7 +136,7 @@ pub(super) async fn forward(
             may_extend = false;
             match extension {
                 Some(end) => expiry = Some(inner.runtimes.sleep_until(end)),
-                None => entry.expire(forwarder, &mut state),
+                None => entry.expire(inner, forwarder, &mut state),
             }
         }
     })
@@ -288,14 +288,11 @@ impl Entry {
     }
 
     /// Ends a request that has waited for too long.
-    pub(super) fn expire(&self, forwarder: &Forwarder, state: &mut EntryState) {
+    pub(super) fn expire(&self, inner: &Inner, forwarder: &Forwarder, state: &mut EntryState) {
         let cause = forwarder.queue().cause.clone();
         let after = self.request.header.timeout;
-        self.end(
-            forwarder,
-            state,
-            Some(cause.unwrap_or(SystemError::Deadline { after, outcome: Outcome::NotExecuted })),
-        );
+        let error = cause.unwrap_or(SystemError::Deadline { after, outcome: Outcome::NotExecuted });
+        self.end(forwarder, state, Some(inner.unless_runtime_has_ended(error)));
     }
 
     /// Takes a request out of the queue, and fails it with `error`. `None` means that its caller has given up.

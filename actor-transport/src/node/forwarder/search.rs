@@ -132,7 +132,7 @@ impl Search {
         {
             drop(queue);
             entry.change(|state| match state.stage {
-                Stage::Waiting if entry.is_overdue() => entry.expire(forwarder, state),
+                Stage::Waiting if entry.is_overdue() => entry.expire(&self.inner, forwarder, state),
                 Stage::Waiting => match self.inner.connector.own_users.check(to.actor.node(), entry.made_at) {
                     Ok(()) => {
                         forwarder.queue().depart(forwarder, &entry);
@@ -180,7 +180,7 @@ impl Drop for Search {
             queue.is_searching = false;
             queue.is_sending = false;
             drop(queue);
-            self.fail_waiting(&SystemError::ShuttingDown);
+            self.fail_waiting(&self.inner.unless_runtime_has_ended(SystemError::ShuttingDown));
         }
     }
 }
