@@ -33,6 +33,7 @@ mod hooks;
 mod is_alive;
 mod leaks;
 mod limits;
+mod lost_loans;
 mod metadata;
 mod network_paths;
 mod polled_calls;

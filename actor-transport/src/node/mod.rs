@@ -162,6 +162,8 @@ pub(crate) enum NodeStage {
 pub(crate) struct PeerLink {
     /// The link itself, for what outlives the borrow of a caller.
     this: Weak<PeerLink>,
+    /// Higher than that of each earlier link of the node, and never 0.
+    number: u64,
     peer: NodeId,
     /// Set if the peer is a guest.
     pub(crate) guest: Option<Arc<Guest>>,

@@ -16,8 +16,10 @@ use actor_core::{ActorId, NodeId};
 use actor_wire::{lock, sort_by_key};
 use tokio::sync::Notify;
 
-/// Actors, each with a number of references.
-pub(crate) type ReferenceCounts = Vec<(ActorId, u64)>;
+use super::tally::Tally;
+
+/// Actors, each with the references that one peer has sent.
+pub(crate) type Tallies = Vec<(ActorId, Tally)>;
 
 /// An actor of another node to which this node has references. Dropping the last clone reports that they are gone.
 pub(crate) struct HeldActor {
@@ -50,7 +52,7 @@ struct HeldTable {
     /// The actors that have become [suspect](HeldEntry::is_suspect), and that no task works on yet.
     suspects: HashSet<ActorId>,
     /// Dropped references that were not reported to the peers yet.
-    released: BTreeMap<NodeId, ReferenceCounts>,
+    released: BTreeMap<NodeId, Tallies>,
     /// `true` once a task reports dropped references.
     is_reporting: bool,
 }
@@ -60,7 +62,7 @@ struct HeldTable {
 struct HeldEntry {
     actor: Weak<HeldActor>,
     /// The lenders: the peers that have sent references to the actor, each with their number.
-    received: HashMap<NodeId, u64>,
+    received: HashMap<NodeId, Tally>,
     /// `true` if the actor's own node is a lender, and no connection to it was lost since it has last said so.
     is_direct: bool,
     /// To how many peers the actor is passed on.
@@ -189,7 +191,7 @@ impl HeldActors {
     }
 
     /// Takes the dropped references that were not reported yet.
-    pub(crate) fn take_released(&self) -> BTreeMap<NodeId, ReferenceCounts> {
+    pub(crate) fn take_released(&self) -> BTreeMap<NodeId, Tallies> {
         mem::take(&mut lock(&self.table).released)
     }
 }
@@ -212,7 +214,7 @@ impl HeldTable {
     }
 
     /// Queues the report that tells `peer` of the dropped references, and no longer lists it as a lender of the actor.
-    fn end_loan(&mut self, peer: NodeId, id: &ActorId, references: u64) {
+    fn end_loan(&mut self, peer: NodeId, id: &ActorId, references: Tally) {
         self.released.entry(peer).or_default().push((*id, references));
         if let Some(actors) = self.by_lender.get_mut(&peer) {
             actors.remove(id);
@@ -240,16 +242,16 @@ impl HeldActor {
         lock(&self.table.table).actors.get(&self.id).is_some_and(|entry| entry.received.contains_key(&peer))
     }
 
-    /// Counts a reference that `peer` has sent. Returns `true` if the caller has to start a task that
+    /// Counts a reference that `peer` has sent on the `link` with this number. Returns `true` if the caller has to start a task that
     /// [takes the suspects](HeldActors::take_suspects). That is never so if `peer` is the actor's own node.
-    pub(crate) fn arrived_from(&self, peer: NodeId) -> bool {
+    pub(crate) fn arrived_from(&self, peer: NodeId, link: u64) -> bool {
         // The actor may only have seemed to have ended: to a guest without a right to it, its node reports it as unknown.
         self.has_ended.store(false, Ordering::Relaxed);
         let table = &mut *lock(&self.table.table);
         let Some(entry) = table.actors.get_mut(&self.id) else { return false };
         let references = entry.received.entry(peer).or_default();
-        *references += 1;
-        let is_new = *references == 1;
+        references.add(link);
+        let is_new = references.total() == 1;
         if is_new {
             table.by_lender.entry(peer).or_default().insert(self.id);
         }
@@ -282,8 +284,8 @@ impl HeldActor {
 
     /// Releases a reference that `peer` has just sent, without borrowing the actor from it. This is for a guest that
     /// sends back a reference which it has from this node: the two loans would keep the actor alive forever.
-    pub(crate) fn hand_back(&self, peer: NodeId) {
-        self.table.release(|table| table.released.entry(peer).or_default().push((self.id, 1)));
+    pub(crate) fn hand_back(&self, peer: NodeId, link: u64) {
+        self.table.release(|table| table.released.entry(peer).or_default().push((self.id, Tally::of_one(link))));
     }
 
     /// Counts one more peer that borrows the actor from this node, until the result is dropped.

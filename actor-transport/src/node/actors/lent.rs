@@ -14,7 +14,10 @@ use actor_core::{ActorId, ActorSystem, AnyLocal, Hold, NodeId, later};
 use actor_wire::{Instant, lock, now, sort_by};
 use tokio::sync::Notify;
 
-use super::held::{HeldActor, PassedOn, ReferenceCounts};
+use super::{
+    held::{HeldActor, PassedOn},
+    tally::{EARLIER_LINK, Tally},
+};
 use crate::{
     Limits,
     node::{Node, PeerLink, guests::Guest},
@@ -23,6 +26,9 @@ use crate::{
 /// After this time, a peer is asked whether it still has a reference. It may have discarded the message, for example
 /// with a cancelled call.
 pub(crate) const CHECK_PAUSE: Duration = Duration::from_secs(60);
+
+/// Actors, each with a number of references.
+pub(crate) type ReferenceCounts = Vec<(ActorId, u64)>;
 
 /// Actors, each with the version of its loan.
 pub(crate) type LoanVersions = Vec<(ActorId, u64)>;
@@ -56,7 +62,7 @@ struct Loan {
     /// Set for an actor of another node, if the peer may come to lend it to this one.
     _passed_on: Option<PassedOn>,
     /// References that were sent to the peer, and that it has not released.
-    references: u64,
+    references: Tally,
     /// Changes with each reference that is sent or released, because a peer's answer may take long and then be out of date.
     version: u64,
     /// When to ask the peer whether it has them. `None` once it has confirmed.
@@ -86,13 +92,14 @@ impl KeepAlive<Node> {
 }
 
 impl LentActors {
-    /// Keeps actors alive for a peer, once for each reference that it is sent.
+    /// Keeps actors alive for a peer, once for each reference. `sent_on` is the number of the link that carries them.
     ///
     /// # Errors
     /// Fails if the peer, or all peers together, would have references to more actors than allowed.
     pub(crate) fn lend(
         &self,
         link: &PeerLink,
+        sent_on: u64,
         references: impl Iterator<Item = (ActorId, KeepAlive<Node>)>,
     ) -> Result<(), Box<str>> {
         let limits = &link.inner.limits;
@@ -111,7 +118,7 @@ impl LentActors {
         for (id, keep) in references {
             let check_at = Some(later(now(), CHECK_PAUSE));
             if let Some(loan) = loans.get_mut(&id) {
-                loan.references += 1;
+                loan.references.add(sent_on);
                 loan.check_at = check_at;
                 loan.version = version;
                 // The actor may have been released, or its id may belong to another guest by now.
@@ -147,7 +154,10 @@ impl LentActors {
                 KeepAlive::Held(held) if !is_guest => Some(held.pass_on()),
                 _ => None,
             };
-            loans.insert(id, Loan { keep, _passed_on: passed_on, references: 1, version, check_at });
+            loans.insert(
+                id,
+                Loan { keep, _passed_on: passed_on, references: Tally::of_one(sent_on), version, check_at },
+            );
             *count += 1;
         }
         Ok(())
@@ -171,7 +181,12 @@ impl LentActors {
 
     /// Records that the peer has dropped references, and ends the loans that have none left. A guest's loans stay for
     /// now. The result lists them for `confirm_release`, which asks the guest before it ends them.
-    pub(crate) fn release(&self, link: &PeerLink, released: ReferenceCounts) -> LoanVersions {
+    pub(crate) fn release(
+        &self,
+        link: &PeerLink,
+        released: ReferenceCounts,
+        subtract: &dyn Fn(&mut Tally, u64),
+    ) -> LoanVersions {
         // Dropped without the lock, because these may be the actors' last references.
         let mut gone = Vec::new();
         let mut rights = Vec::new();
@@ -181,18 +196,18 @@ impl LentActors {
         let Some(loans) = peers.get_mut(&link.peer()) else { return rights };
         for (id, references) in released {
             let Some(loan) = loans.get_mut(&id) else { continue };
-            loan.references = loan.references.saturating_sub(references);
+            subtract(&mut loan.references, references);
             loan.check_at = Some(later(now(), CHECK_PAUSE));
             loan.version = version;
             // A guest's loan no longer keeps the actor alive, but stays as a right until the guest confirms the release.
-            if loan.references == 0 && link.guest.is_some() {
+            if loan.references.total() == 0 && link.guest.is_some() {
                 let right = match loan.keep.clone().into_guest() {
                     Some(owner) => KeepAlive::OfGuest(owner, None),
                     None => KeepAlive::Nothing,
                 };
                 gone.push(mem::replace(&mut loan.keep, right));
                 rights.push((id, version));
-            } else if loan.references == 0 {
+            } else if loan.references.total() == 0 {
                 gone.extend(loans.remove(&id).map(|loan| loan.keep));
                 *count -= 1;
             }
@@ -282,8 +297,10 @@ impl LentActors {
         for ((id, version), holds) in asked.iter().zip(holds) {
             let Some(loan) = loans.get_mut(id).filter(|loan| loan.version == *version) else { continue };
             if *holds {
-                // The count may be 0 although a guest has a reference, if its release was for an earlier loan.
-                loan.references = loan.references.max(1);
+                // The count may be 0 although a guest of version 0.1.5 has a reference, if its release was for an earlier loan.
+                if loan.references.total() == 0 {
+                    loan.references.add(EARLIER_LINK);
+                }
                 // A reference to an entity is never released, so the node has to keep asking.
                 loan.check_at =
                     if link.inner.extensions.is_counted(id) { None } else { Some(later(now(), CHECK_PAUSE)) };

@@ -8,8 +8,10 @@ pub(crate) mod kept;
 pub(crate) mod lent;
 pub(crate) mod lookup;
 pub(crate) mod references;
+mod releases;
 pub(crate) mod signals;
 pub(crate) mod table;
+mod tally;
 pub(crate) mod watch;
 pub(crate) mod watches;
 
@@ -38,12 +40,12 @@ impl Extension for SharedActors {
             KILL.handler(signals::serve_kill),
             LINK.handler(signals::link_signal),
         ];
-        own.into_iter().chain(references::operations()).collect()
+        own.into_iter().chain(references::operations()).chain(releases::operations()).collect()
     }
 
     /// Accepts releases of references during a shutdown. A refused one would be a dead letter, although no user has
     /// sent it.
     fn serves_while_leaving(&self, _: &Inner, instance: u64, request: &NodeReply, _: &[u8]) -> bool {
-        instance == NODE_INSTANCE && *request.method().name == *references::RELEASE.name()
+        instance == NODE_INSTANCE && releases::is_release(&request.method().name)
     }
 }

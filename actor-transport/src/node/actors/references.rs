@@ -18,25 +18,24 @@ use bytes::Bytes;
 
 use super::{
     cycles::break_cycles,
-    held::{HeldActor, ReferenceCounts},
+    held::HeldActor,
     lent::{CHECK_PAUSE, KeepAlive, LoanVersions},
+    releases::{BATCH_MAX, check_batch, report_releases},
+    tally::EARLIER_LINK,
 };
 use crate::{
     Address,
     node::{
         Inner, NodeStage, PeerLink,
         calls::{
-            operation::{Handler, Needs, Operation, Payload, Permission, Responder},
+            operation::{Handler, Needs, Operation, Permission, Responder},
             passing::{Passed, is_noting, note, noting},
         },
-        guests::loans::confirm_release,
         streams::remote::{claim_stream, is_stream_list, send_streams},
     },
     protocol::Session,
 };
 
-/// Maximum number of actors in one message about references.
-const BATCH_MAX: usize = 1024;
 /// An upper bound for the length of one entry in such a message, in bytes. An entry is an actor's id and a count.
 const ENTRY_LENGTH: u64 = 48;
 /// Pause between attempts to reconnect to a lost peer. Dials have longer pauses of their own.
@@ -50,21 +49,15 @@ const BALANCED_CALLBACK_PAUSE: Duration = Duration::from_secs(30);
 /// How long actors live on after a peer has said goodbye. Other nodes that received references from the peer ask for
 /// the actors in this time.
 const GOODBYE_PAUSE: Duration = Duration::from_secs(1);
-/// References that are dropped within this time are reported together.
-const RELEASE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Keeps actors alive that another node has kept alive for the peer.
 pub(super) static HOLD: Operation<Vec<ActorId>, ()> =
     Operation::new(Permission::new("distributed_actor::Node::hold"), Needs::Own);
 
-// These two need no permission, because they concern references that this node has sent or received already.
-
-/// Reports which of the actors that the peer keeps alive for this node are still referenced.
+/// Reports which of the actors that the peer keeps alive for this node are still referenced. It needs no permission, because
+/// it concerns references that the peer has sent.
 pub(crate) static HOLDS: Operation<Vec<ActorId>, Vec<bool>> =
     Operation::new(Permission::new("distributed_actor::Node::holds"), Needs::Nothing);
-/// Records that the peer has dropped references.
-pub(super) static RELEASE: Operation<ReferenceCounts, ()> =
-    Operation::new(Permission::new("distributed_actor::Node::release"), Needs::Nothing);
 
 impl Inner {
     /// Describes a reference that is being encoded: its id, and what can keep its actor alive for the receiver.
@@ -95,16 +88,17 @@ impl Inner {
         Some(held)
     }
 
-    /// Holds an actor for a reference that `peer` has sent as a plain id.
+    /// Holds an actor for a reference that `peer` has just sent as a plain id.
     pub(crate) fn hold_from(self: &Arc<Self>, peer: NodeId, id: &ActorId) -> Arc<HeldActor> {
         let held = self.held_actor(id);
-        self.count_loan(&held, peer);
+        let link = self.peers.attached(peer).map_or(EARLIER_LINK, |link| link.number);
+        self.count_loan(&held, peer, link);
         held
     }
 
     /// Counts a reference for which `peer` keeps the actor alive. Starts the search for cycles of loans if necessary.
-    fn count_loan(self: &Arc<Self>, held: &HeldActor, peer: NodeId) {
-        if held.arrived_from(peer) {
+    fn count_loan(self: &Arc<Self>, held: &HeldActor, peer: NodeId, link: u64) {
+        if held.arrived_from(peer, link) {
             self.clone().run_until_closed(break_cycles);
         }
     }
@@ -113,7 +107,7 @@ impl Inner {
     fn held_actor(self: &Arc<Self>, id: &ActorId) -> Arc<HeldActor> {
         let (held, is_first) = self.held.get_or_insert(id);
         if is_first {
-            self.clone().run_until_closed(release);
+            self.clone().run_until_closed(report_releases);
         }
         held
     }
@@ -203,7 +197,7 @@ impl Inner {
                     let ids: Vec<_> = batch.iter().map(|held| held.id()).collect();
                     if HOLD.ask(&link, &ids).await.is_ok() {
                         for held in batch {
-                            inner.count_loan(held, node);
+                            inner.count_loan(held, node, link.number);
                         }
                     }
                 }
@@ -266,7 +260,7 @@ impl Inner {
             if let Some(link) = self.peers.attached(peer) {
                 // Collected first, because this may drop an actor.
                 let loans: Vec<_> = lent.iter().filter_map(kept).collect();
-                return self.lent.lend(&link, loans.into_iter()).is_ok();
+                return self.lent.lend(&link, EARLIER_LINK, loans.into_iter()).is_ok();
             }
             let is_balanced =
                 self.peers.addresses(peer).iter().any(|address| self.connector.known_at.is_shared(address));
@@ -364,7 +358,7 @@ impl PeerLink {
             Passed::Actor { id, keep: None } if self.guest.is_some() => Some((id, KeepAlive::Nothing)),
             passed => passed.kept(),
         });
-        let lent = self.inner.lent.lend(self, loans);
+        let lent = self.inner.lent.lend(self, self.number, loans);
         // The guest may come back for a result that was recorded. If it does not, these loans have to end, too.
         if let Some(guest) = &self.guest
             && self.is_closed()
@@ -417,11 +411,11 @@ impl PeerLink {
         if self.guest.is_some() {
             // A guest has all other references from this node. Borrowing one back would keep its actor alive forever.
             if held.id().node() != self.peer {
-                return held.hand_back(self.peer);
+                return held.hand_back(self.peer, self.number);
             }
             held.is_of_guest.store(true, Ordering::Relaxed);
         }
-        self.inner.count_loan(held, self.peer);
+        self.inner.count_loan(held, self.peer, self.number);
         // A message may be decoded long after it has arrived.
         if self.is_closed() {
             held.doubt_loan(self.peer);
@@ -460,7 +454,7 @@ fn without_names(rest: &mut Bytes, names: &NameTable) -> usize {
 }
 
 /// Returns the handlers for a peer's messages about references.
-pub(super) fn operations() -> [Handler; 3] {
+pub(super) fn operations() -> [Handler; 2] {
     [
         HOLD.handler(|link, actors, reply| match check_batch(&HOLD, actors) {
             Ok(actors) => reply.send(link.lend_own(&actors)),
@@ -469,17 +463,6 @@ pub(super) fn operations() -> [Handler; 3] {
         HOLDS.handler(|link, actors, reply| match check_batch(&HOLDS, actors) {
             Ok(actors) => answer_holds(link, &actors, reply),
             Err(error) => reply.send(Err(error)),
-        }),
-        RELEASE.handler(|link, released, reply| {
-            let released = match check_batch(&RELEASE, released) {
-                Ok(released) => released,
-                Err(error) => return reply.send(Err(error)),
-            };
-            let rights = link.inner.lent.release(link, released);
-            if !rights.is_empty() {
-                confirm_release(link, rights);
-            }
-            reply.send(Ok(()));
         }),
     ]
 }
@@ -507,17 +490,6 @@ fn answer_holds(link: &Arc<PeerLink>, actors: &[ActorId], reply: Responder<Vec<b
         }
         Ok(answer)
     });
-}
-
-/// Returns the actors of a peer's request, or an error if there are more than `BATCH_MAX`.
-fn check_batch<T, R: Payload>(operation: &Operation<Vec<T>, R>, actors: Vec<T>) -> Result<Vec<T>, SystemError>
-where
-    Vec<T>: Payload,
-{
-    if actors.len() > BATCH_MAX {
-        return Err(operation.bad_arguments(&format_args!("more than {BATCH_MAX} actors")));
-    }
-    Ok(actors)
 }
 
 /// Regularly asks peers whether they still have the references that were sent to them.
@@ -556,19 +528,4 @@ async fn check_peer(link: Arc<PeerLink>, loans: LoanVersions) {
         }
     }
     link.state::<IsChecked>().0.store(false, Ordering::Release);
-}
-
-/// Tells peers which references were dropped.
-async fn release(inner: Arc<Inner>) {
-    loop {
-        inner.held.dropped().await;
-        runtime::sleep(RELEASE_PAUSE).await;
-        for (peer, released) in inner.held.take_released() {
-            // A peer that is not connected asks about its references when it is back.
-            let Some(link) = inner.peers.attached_or_guest(peer) else { continue };
-            for batch in released.chunks(link.batch_length()) {
-                RELEASE.tell(&link, &batch.to_vec());
-            }
-        }
-    }
 }

@@ -64,6 +64,7 @@ impl PeerLink {
         let context = inner.decode_context_for(guest.clone());
         Arc::new_cyclic(|this| Self {
             this: this.clone(),
+            number: inner.links_made.fetch_add(1, Ordering::Relaxed) + 1,
             peer,
             guest,
             session_order,

@@ -1,0 +1,121 @@
+//! Tells a lender which of its references this node has dropped, and serves such reports of borrowers.
+
+use std::{sync::Arc, time::Duration};
+
+use actor_core::{Outcome, SystemError};
+use actor_wire::runtime;
+
+use super::{held::Tallies, lent::ReferenceCounts, tally::Tally};
+use crate::node::{
+    Inner, PeerLink,
+    calls::operation::{Handler, Needs, Operation, Payload, Permission},
+    guests::loans::confirm_release,
+};
+
+/// Maximum number of actors in one message about references.
+pub(super) const BATCH_MAX: usize = 1024;
+/// References that are dropped within this time are reported together.
+const RELEASE_PAUSE: Duration = Duration::from_millis(10);
+
+/// A report of dropped references. It needs no permission, because the lender has sent them.
+type Release = Operation<ReferenceCounts, ()>;
+
+/// Reports references that have come over this connection.
+static RELEASE: Release = Operation::new(Permission::new("distributed_actor::Node::release"), Needs::Nothing);
+/// Reports references that have come over earlier connections, and that the lender may have forgotten.
+static RELEASE_EARLIER: Release =
+    Operation::new(Permission::new("distributed_actor::Node::release_earlier"), Needs::Nothing);
+
+/// Tells peers which references were dropped.
+pub(super) async fn report_releases(inner: Arc<Inner>) {
+    loop {
+        inner.held.dropped().await;
+        runtime::sleep(RELEASE_PAUSE).await;
+        for (peer, released) in inner.held.take_released() {
+            // A peer that is not connected asks about its references when it is back.
+            if let Some(link) = inner.peers.attached_or_guest(peer) {
+                report_to(link, released);
+            }
+        }
+    }
+}
+
+fn report_to(link: Arc<PeerLink>, released: Tallies) {
+    let mut present = Vec::new();
+    let mut earlier = Vec::new();
+    for (id, tally) in released {
+        let on_link = tally.on(link.number);
+        if on_link > 0 {
+            present.push((id, on_link));
+        }
+        if tally.total() > on_link {
+            earlier.push((id, tally.total() - on_link));
+        }
+    }
+    for batch in present.chunks(link.batch_length()) {
+        RELEASE.tell(&link, &batch.to_vec());
+    }
+    if !earlier.is_empty() {
+        link.inner.clone().run_until_closed(|_| report_earlier(link, earlier));
+    }
+}
+
+async fn report_earlier(link: Arc<PeerLink>, released: ReferenceCounts) {
+    for batch in released.chunks(link.batch_length()) {
+        let mut batch = batch.to_vec();
+        let Err(error) = RELEASE_EARLIER.ask(&link, &batch).await else { continue };
+        // Nodes up to version 0.1.5 refuse that, and would subtract the references from a new loan. A count of 0 is always
+        // safe: the lender then asks later whether this node still holds the actor.
+        for (id, count) in &mut batch {
+            let has_new_loan = link.inner.held.get(id).is_some_and(|held| held.is_from(link.peer()));
+            if has_new_loan || error.outcome() != Outcome::NotExecuted {
+                *count = 0;
+            }
+        }
+        RELEASE.tell(&link, &batch);
+    }
+}
+
+/// Returns `true` if this is the name of a report of dropped references.
+pub(super) fn is_release(name: &str) -> bool {
+    name == RELEASE.name() || name == RELEASE_EARLIER.name()
+}
+
+/// Returns the handlers for a peer's reports.
+pub(super) fn operations() -> [Handler; 2] {
+    [
+        RELEASE.handler(|link, released, reply| reply.send(serve(&RELEASE, link, released, &Tally::subtract))),
+        RELEASE_EARLIER.handler(|link, released, reply| {
+            let subtract = |tally: &mut Tally, count| tally.subtract_before(link.number, count);
+            reply.send(serve(&RELEASE_EARLIER, link, released, &subtract));
+        }),
+    ]
+}
+
+fn serve(
+    operation: &Release,
+    link: &Arc<PeerLink>,
+    released: ReferenceCounts,
+    subtract: &dyn Fn(&mut Tally, u64),
+) -> Result<(), SystemError> {
+    let released = check_batch(operation, released)?;
+    let rights = link.inner.lent.release(link, released, subtract);
+    if !rights.is_empty() {
+        confirm_release(link, rights);
+    }
+    Ok(())
+}
+
+/// Returns the actors of a peer's request, or an error if there are more than `BATCH_MAX`.
+pub(super) fn check_batch<T, R: Payload>(
+    operation: &Operation<Vec<T>, R>,
+    actors: Vec<T>,
+) -> Result<Vec<T>, SystemError>
+where
+    Vec<T>: Payload,
+{
+    if actors.len() > BATCH_MAX {
+        return Err(operation.bad_arguments(&format_args!("more than {BATCH_MAX} actors")));
+    }
+    Ok(actors)
+}
