@@ -14,6 +14,8 @@ Check = tuple[Json, Callable[[], list[str]]]
 STATIC = "'static"
 # Traits that rustdoc lists, but that programs cannot name or that no release promises.
 IGNORED = {"Freeze", "StructuralPartialEq", "UnsafeUnpin", "TrivialClone", "UnwindSafe", "RefUnwindSafe", "Drop", "Collect"}
+# A hidden trait that a public type of another crate implements.
+IGNORED |= {"Internals"}
 
 
 def is_hidden(item: Json) -> bool:

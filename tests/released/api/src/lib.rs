@@ -18,6 +18,10 @@ mod by_hand_v0_1_4 {
     include!("by_hand/v0_1_4.in");
 }
 
+mod by_hand_v0_1_5 {
+    include!("by_hand/v0_1_5.in");
+}
+
 mod v0_1_0_actor_cluster {
     include!("v0_1_0/actor_cluster.in");
 }
@@ -224,4 +228,28 @@ mod v0_1_4_distributed_actor {
 
 mod v0_1_4_transport_websocket {
     include!("v0_1_4/transport_websocket.in");
+}
+
+mod v0_1_5_actor_core {
+    include!("v0_1_5/actor_core.in");
+}
+
+mod v0_1_5_actor_supervision {
+    include!("v0_1_5/actor_supervision.in");
+}
+
+mod v0_1_5_actor_testkit {
+    include!("v0_1_5/actor_testkit.in");
+}
+
+mod v0_1_5_actor_transport {
+    include!("v0_1_5/actor_transport.in");
+}
+
+mod v0_1_5_distributed_actor {
+    include!("v0_1_5/distributed_actor.in");
+}
+
+mod v0_1_5_transport_websocket {
+    include!("v0_1_5/transport_websocket.in");
 }
