@@ -23,8 +23,12 @@ pub mod services;
 pub mod shop;
 pub mod store;
 pub mod stored;
+#[cfg(feature = "0.1.5")]
+pub mod users;
 pub mod values;
 pub mod wire;
+#[cfg(feature = "0.1.5")]
+pub mod workshop;
 
 use std::time::Duration;
 

@@ -10,6 +10,8 @@ use released::services;
 use released::{cluster, placement, shop, store, stored, wire};
 #[cfg(feature = "0.1.4")]
 use released::{guests, handover};
+#[cfg(feature = "0.1.5")]
+use released::{users, workshop};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 #[tokio::main]
@@ -114,6 +116,25 @@ async fn main() -> Result<(), Box<dyn Error>> {
         ["send-numbers", first, second] => {
             handover::send([first, second], BufReader::new(stdin()).lines().next_line()).await;
         }
+        #[cfg(feature = "0.1.5")]
+        ["write-users", store] => {
+            let address = store.to_owned();
+            tokio::task::spawn_blocking(move || users::stored::write_ahead(&address)).await?;
+        }
+        #[cfg(feature = "0.1.5")]
+        ["serve-users"] => {
+            let (node, addresses) = users::serve().await;
+            serve_until_input_ends(&node, &addresses).await?;
+        }
+        #[cfg(feature = "0.1.5")]
+        ["visit-users", lines, site, successor] => users::visitor::visit(lines, site, successor).await,
+        #[cfg(feature = "0.1.5")]
+        ["serve-workshop"] => {
+            let (node, _tree) = workshop::serve().await;
+            serve_until_input_ends(&node, node.address().as_str()).await?;
+        }
+        #[cfg(feature = "0.1.5")]
+        ["visit-workshop", address] => workshop::visit(address).await,
         ["placement"] => print!("{}", placement::table().await),
         _ => return Err(format!("unknown role {arguments:?}").into()),
     }

@@ -187,7 +187,7 @@ pub async fn read(store: Store, large: usize) {
     let far = far_future().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
     for (at, keys) in [(far - 1, &["soon"][..]), (far, &["soon", "later"])] {
         let mut due = store.due(at, 100).await.unwrap();
-        due.retain(|id| !["Room", "Inbox", "Visit", "Payer", "Till", "Seat"].contains(&id.kind()));
+        due.retain(|id| !["Room", "Inbox", "Visit", "Payer", "Till", "Seat", "Wallet"].contains(&id.kind()));
         assert_eq!(due.iter().map(|id| id.key()).collect::<Vec<_>>(), keys);
     }
 

@@ -12,8 +12,10 @@ mod servers;
 mod services;
 mod stored;
 mod upgrade;
+mod users;
 mod web;
 mod wire;
+mod workshop;
 
 use self::{program::Build, release::Release};
 

@@ -29,6 +29,10 @@ impl Release {
         Self::all().filter(|release| release.has_guests())
     }
 
+    pub(crate) fn with_users() -> impl Iterator<Item = Self> {
+        Self::all().filter(|release| release.has_users())
+    }
+
     pub(crate) fn version(self) -> &'static str {
         self.0
     }
@@ -51,6 +55,11 @@ impl Release {
     /// Returns `true` if the program of this release has the modules `guests` and `handover`.
     pub(crate) fn has_guests(self) -> bool {
         self.has_services() && self.0 != "0.1.3"
+    }
+
+    /// Returns `true` if the program of this release has the modules `users` and `workshop`.
+    pub(crate) fn has_users(self) -> bool {
+        self.has_guests() && self.0 != "0.1.4"
     }
 
     /// Returns this release and today's build, in both orders.

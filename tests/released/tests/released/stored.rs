@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, fs, io::Write as _, path::Path};
 
 use distributed_actor::FileStore;
-use released::{guests, ledgers, results, rooms, store, stored};
+use released::{guests, ledgers, results, rooms, store, stored, users};
 use serde_json::{Value, json};
 use tokio::process::Command;
 
@@ -122,6 +122,9 @@ async fn write(release: Release, address: &str) {
     if release.has_guests() {
         Build::Released(release).start(&["write-guests", address]).finish().await;
     }
+    if release.has_users() {
+        Build::Released(release).start(&["write-users", address]).finish().await;
+    }
 }
 
 async fn read(release: Release, address: &str) {
@@ -137,7 +140,10 @@ async fn read(release: Release, address: &str) {
         results::read(store.clone()).await;
     }
     if release.has_guests() {
-        guests::stored::read(store).await;
+        guests::stored::read(store.clone()).await;
+    }
+    if release.has_users() {
+        users::stored::read(store).await;
     }
 }
 
