@@ -223,7 +223,7 @@
 //! An *input* calls a method of its actor: [`Context::call_every`] for each tick of a timer, as above, and
 //! [`Context::attach`] for each item of a stream. The call waits for its turn like any other.
 //!
-//! One actor uses one core at a time. [`Node::spawn_cloned`] runs each call on a clone instead, on all cores. A
+//! One actor uses one core at a time. [`Node::spawn_cloned`] runs each call on a clone instead, on all of tokio's threads. A
 //! [pool](Node::spawn_pool) puts a fixed number of workers behind one reference, and gives each call to one that is free.
 //!
 //! ```
@@ -470,10 +470,12 @@ pub use actor_transport::snapshot;
 /// its own actors.
 ///
 /// # Limits
-/// - Other nodes cannot reach these actors. [`Node::register`] fails with `WrongNode`, and a message or a reply with such a
-///   reference cannot be encoded. Calls within the process can pass it, except for constructor calls and `exactly_once`, which
-///   always encode their arguments.
-/// - These actors can call and monitor actors of other nodes, but cannot link to them.
+/// - Other nodes cannot reach these actors. [`Node::register`] and [`Node::retain`] of your node fail with `WrongNode`. A call that
+///   would send such a reference to a peer fails with `Unencodable`, and a reply with `BadReply`. An entity cannot store the
+///   reference either. Spawn such an actor with [`Node::spawn`].
+/// - Calls within the process can pass the reference, except for constructor calls and `exactly_once`, which always encode their
+///   arguments. To give it to a supervised child, let the child's function capture it.
+/// - These actors can link to any actor of the process. They can call and monitor an actor of a peer, but a link to one fails at once.
 /// - On a runtime without `enable_time`, a further thread keeps the time. tokio reveals that timers are missing only by a panic,
 ///   which is caught but printed. With `panic = "abort"`, the runtime needs timers.
 pub mod standalone;
@@ -483,10 +485,6 @@ pub mod standalone;
 /// gives the child a new state, but its references and queued calls survive. Repeated crashes escalate to the parent.
 #[cfg(feature = "supervision")]
 pub mod supervision;
-/// The traits and types for an actor system of your own.
-///
-/// Programs that use [`Node`] rarely need them. Implement [`ActorSystem`] if calls must use an existing wire protocol, other
-/// ids or another encoding. For another kind of connection, a [`Transport`] is much less work.
 pub mod system;
 /// The built-in transports, and the traits for your own.
 ///

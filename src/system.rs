@@ -1,3 +1,31 @@
+//! The traits and types for an actor system of your own.
+//!
+//! Programs that use [`Node`] rarely need them. Implement [`ActorSystem`] if calls must use an existing wire protocol, other
+//! ids or another encoding. For another kind of connection, a [`Transport`] is much less work.
+//!
+//! # Items by topic
+//! | topic | items |
+//! |---|---|
+//! | the system and its ids | [`ActorSystem`], [`ActorIdentity`], [`Settings`], [`Statistics`] |
+//! | spawning and ending actors | [`spawn`], [`spawn_with`], [`try_spawn_with`], [`spawn_cloned`], [`spawn_pool`], [`reserve`], [`shutdown`] |
+//! | local actors | [`Local`], [`AnyLocal`], [`WeakLocal`], [`WeakAnyLocal`] |
+//! | sending a call | [`InvocationEncoder`], [`RemoteCall`], [`CallHeader`] |
+//! | receiving a call | [`InvocationDecoder`], [`execute_distributed_target`], [`ResultHandler`], [`encode_result`], [`Permit`] |
+//! | the origin of a call | [`CallScope`], [`ChainLink`], [`Peer`], [`TraceParent`] |
+//! | encodings | [`Codec`], [`Postcard`], [`Protobuf`], [`EncodeBuffer`], [`Segments`], [`DecodeContext`], [`DecodeLimits`], [`Schema`] |
+//! | remote references and links | [`Hold`], [`LinkSignal`] |
+//! | starting actors on other nodes | [`SpawnSystem`], [`Spawn`], [`Started`], [`Orphan`], [`Constructor`], [`Constructed`], [`ConstructorEntry`], [`Pace`] |
+//! | restarts and entities | [`RestartableActor`], [`EntitySystem`], [`OnceNumbers`] |
+//! | full mailboxes | [`Overflowed`], [`Decide`], [`Transform`] |
+//! | gateways to other protocols | [`AnyRef`], [`MethodList`], [`Forward`], [`Foreign`] |
+//! | actors, as the macro describes them | [`DistributedActor`], [`Callable`], [`Proxy`], [`Target`], [`Protocol`], [`ProtocolContext`], [`TerminationHandler`], [`ReminderHandler`] |
+//! | methods, as the macro describes them | [`Method`], [`MethodInfo`], [`Parameter`], [`Arguments`], [`Reply`], [`As`], [`Entry`] |
+//! | aliases for the types of a system | [`IdOf`], [`FailureOf`], [`RequirementOf`], [`DecoderOf`], [`HandlerOf`] |
+//! | aliases for results | [`CallResult`], [`Returned`], [`ValueOf`], [`ThrownOf`], [`BoxFuture`] |
+//!
+//! [`Node`]: crate::Node
+//! [`Transport`]: crate::transport::Transport
+
 #[cfg(feature = "protobuf")]
 pub use actor_core::Protobuf;
 pub use actor_core::{

@@ -97,7 +97,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// # Errors
     /// [`SystemError::Overloaded`] if the actor's mailbox is full. Inside a method of an actor, messages are accepted
     /// beyond that: see [`Cast`]. So are all messages to a supervised actor, an entity, or an actor with a dispatcher or
-    /// `local_only`, unless that has an [`Overflow`](crate::Overflow) policy.
+    /// `local_only`, unless that is a pool or has an [`Overflow`](crate::Overflow) policy.
     ///
     /// A message to another node is refused if too much waits for the connection.
     ///

@@ -17,6 +17,23 @@ use crate::{
 ///
 /// A method gets it through a `#[ctx] ctx: &Context<Self>` parameter.
 ///
+/// # Methods by topic
+/// | to | use |
+/// |---|---|
+/// | refer to this actor and its system | [`id`](Self::id), [`actor_ref`](Self::actor_ref), [`system`](Self::system) |
+/// | learn about the running call | [`caller`](Self::caller), [`peer`](Self::peer), [`deadline`](Self::deadline), [`metadata`](Self::metadata), [`trace_parent`](Self::trace_parent), [`trace_state`](Self::trace_state) |
+/// | get a value that the node or a hook provides | [`get`](Self::get), [`try_get`](Self::try_get) |
+/// | set a timer | [`call_after`](Self::call_after), [`call_every`](Self::call_every), [`after`](Self::after), [`every`](Self::every) |
+/// | take input from a stream or a future | [`attach`](Self::attach), [`pipe`](Self::pipe) |
+/// | spawn a child or a task | [`spawn`](Self::spawn), [`spawn_task`](Self::spawn_task), [`spawn_main`](Self::spawn_main) |
+/// | end this actor | [`stop`](Self::stop), [`fail`](Self::fail), [`is_stopping`](Self::is_stopping), [`want_restart`](Self::want_restart) |
+/// | learn of another actor's end | [`monitor`](Self::monitor), [`watch`](Self::watch) |
+/// | end together with another actor | [`link`](Self::link), [`depend_on`](Self::depend_on), [`unlink`](Self::unlink), [`trap`](Self::trap) |
+/// | learn about this entity | [`key`](Self::key), [`is_new`](Self::is_new), [`present`](Self::present) |
+/// | reach other actors from an entity | [`entity`](Self::entity), [`service`](Self::service), [`post`](Self::post), [`post_id`](Self::post_id) |
+/// | set an entity's reminders | [`remind`](Self::remind), [`cancel_reminder`](Self::cancel_reminder) |
+/// | delete this entity | [`delete`](Self::delete), [`expire_after`](Self::expire_after) |
+///
 #[doc = include_str!("../examples/context.md")]
 pub struct Context<A: ?Sized + Callable> {
     pub(crate) system: A::System,

@@ -141,7 +141,8 @@ impl Node {
     ///   shared condition true, before either has run its method.
     /// - **Threads.** The calls of a node's pools leave one thread of the runtime free, so connections stay up while the workers
     ///   compute. For that, the node adds up to 128 threads. It does not count other code that blocks, such as a worker's own
-    ///   inputs. On a runtime with one worker thread, it adds none for a method that has been short so far.
+    ///   inputs. On a multi-threaded runtime with a single worker thread, each call hands that thread's tasks to another one,
+    ///   which makes short calls slower. On a current-thread runtime, the node adds no threads, and the workers take turns.
     /// - **Ends.** `stop`, `stop_after_queue`, `kill`, a shutdown and the drop of the last reference act on all workers.
     ///
     /// A worker that awaits a call of its own pool needs another worker to be free. Otherwise the call fails at its deadline,
@@ -163,8 +164,8 @@ impl Node {
 
     /// Spawns a server that runs each call on a clone of its own, as tarpc does.
     ///
-    /// Calls run at the same time and on all cores, and **a panic fails only its own call**. Use the reference like that of
-    /// any actor.
+    /// Calls run at the same time on all threads of the runtime, and **a panic fails only its own call**. Use the reference
+    /// like that of any actor.
     ///
     /// - **State.** The clone is dropped when its call ends, with all that a `&mut self` method has changed in it. Keep the
     ///   server cheap to clone, and put shared state into an `Arc`.

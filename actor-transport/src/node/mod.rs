@@ -66,6 +66,26 @@ use crate::{
 /// first, use [`shutdown`](Self::shutdown). A reference to a remote actor that was obtained through a handle keeps the
 /// node open, too. Handles obtained from references to the node's own actors, or from their contexts, do not.
 ///
+/// # Methods by topic
+/// | to | use |
+/// |---|---|
+/// | start and end the node | [`builder`](Self::builder), [`shutdown`](Self::shutdown), [`close`](Self::close), [`is_running`](Self::is_running), [`closed`](Self::closed) |
+/// | identify it | [`id`](Self::id), [`name`](Self::name), [`address`](Self::address), [`addresses`](Self::addresses) |
+/// | spawn actors | [`spawn`](Self::spawn), [`spawn_with`](Self::spawn_with), [`spawn_cloned`](Self::spawn_cloned), [`spawn_pool`](Self::spawn_pool), [`try_spawn`](Self::try_spawn), [`reserve`](Self::reserve) |
+/// | spawn them on other nodes | [`spawn_on`](Self::spawn_on), [`spawn_where`](Self::spawn_where) |
+/// | keep them alive, or wait for them | [`retain`](Self::retain), [`release`](Self::release), [`all_actors_ended`](Self::all_actors_ended) |
+/// | name them | [`register`](Self::register), [`unregister`](Self::unregister), [`registered_names`](Self::registered_names) |
+/// | find an actor | [`service`](Self::service), [`lookup`](Self::lookup), [`find`](Self::find), [`resolve`](Self::resolve) |
+/// | reach other nodes | [`connect`](Self::connect), [`introduce`](Self::introduce), [`peers`](Self::peers), [`watch_node`](Self::watch_node), [`cluster`](Self::cluster) |
+/// | use a connection that you have already | [`connect_over`](Self::connect_over), [`accept`](Self::accept) |
+/// | disconnect guests and users | [`dismiss`](Self::dismiss), [`dismiss_user`](Self::dismiss_user) |
+/// | call an entity (feature `entities`) | [`entity`](Self::entity) |
+/// | manage stored entities | [`entity_keys`](Self::entity_keys), [`export_entity`](Self::export_entity), [`import_entity`](Self::import_entity), [`delete_entity`](Self::delete_entity), [`stored_entities`](Self::stored_entities) |
+/// | check the node's health | [`health`](Self::health), [`is_ready`](Self::is_ready), [`readiness`](Self::readiness), [`diagnose`](Self::diagnose) |
+/// | see what it does | [`snapshot`](Self::snapshot), [`snapshot_of`](Self::snapshot_of), [`inspect`](Self::inspect), [`actor_count`](Self::actor_count), [`dead_letters`](Self::dead_letters), [`late_replies`](Self::late_replies) |
+/// | export metrics (feature `metrics`) | [`publish_metrics`](Self::publish_metrics) |
+/// | write a gateway to another protocol | [`registered`](Self::registered), [`referenced`](Self::referenced), [`schema`](Self::schema), [`foreign`](Self::foreign) |
+///
 #[cfg_attr(not(doctest), doc = include_str!("../examples/node.md"))]
 #[derive(Clone)]
 pub struct Node {
