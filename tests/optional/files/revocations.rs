@@ -93,6 +93,13 @@ fn list(year: i32, number: u64, serials: &[u64]) -> CertificateRevocationListPar
     }
 }
 
+fn on_hold(mut list: CertificateRevocationListParams) -> CertificateRevocationListParams {
+    for entry in &mut list.revoked_certs {
+        entry.reason_code = Some(rcgen::RevocationReason::CertificateHold);
+    }
+    list
+}
+
 fn part(name: &str, list: CertificateRevocationListParams) -> CertificateRevocationListParams {
     let distribution_point = CrlDistributionPoint { uris: vec![format!("http://ca.test/{name}")] };
     let point = CrlIssuingDistributionPoint { distribution_point, scope: None };
@@ -113,17 +120,18 @@ async fn a_list_counts_in_each_form_also_behind_an_older_one() {
 }
 
 #[tokio::test]
-async fn the_newest_list_counts_in_any_order_and_in_doubt_both_do() {
+async fn all_lists_count_in_any_order_but_a_newer_one_can_lift_a_hold() {
     let ca = Authority::new("ca");
     let expired = CertificateRevocationListParams { next_update: date_time_ymd(2024, 1, 1), ..list(2023, 1, &[1]) };
     for (case, one, two, revoked) in [
         ("expired", expired, list(2024, 2, &[1, 2]), vec![1, 2]),
-        ("later date", list(2023, 1, &[1]), list(2024, 1, &[2]), vec![2]),
-        ("higher number", list(2024, 255, &[1]), list(2024, 256, &[2]), vec![2]),
-        ("same age", list(2024, 1, &[1]), list(2024, 1, &[2]), vec![1, 2]),
-        ("contradiction", list(2023, 2, &[1]), list(2024, 1, &[2]), vec![1, 2]),
-        ("future", list(2024, 1, &[1]), list(2099, 2, &[2]), vec![1, 2]),
-        ("parts", part("a", list(2023, 1, &[1])), part("b", list(2024, 2, &[2])), vec![1, 2]),
+        ("left out", list(2023, 1, &[1]), list(2024, 2, &[2]), vec![1, 2]),
+        ("later date", on_hold(list(2023, 1, &[1])), list(2024, 1, &[2]), vec![2]),
+        ("higher number", on_hold(list(2024, 255, &[1])), list(2024, 256, &[2]), vec![2]),
+        ("same age", on_hold(list(2024, 1, &[1])), list(2024, 1, &[2]), vec![1, 2]),
+        ("contradiction", on_hold(list(2023, 2, &[1])), list(2024, 1, &[2]), vec![1, 2]),
+        ("future", on_hold(list(2024, 1, &[1])), list(2099, 2, &[2]), vec![1, 2]),
+        ("parts", part("a", on_hold(list(2023, 1, &[1]))), part("b", list(2024, 2, &[2])), vec![1, 2]),
     ] {
         let one = ca.sign(one);
         let two = ca.sign(two);

@@ -120,9 +120,8 @@ impl Trust {
     /// certificates count as revoked. The expiry dates of lists are ignored, unless
     /// [`enforce_revocation_dates`](Self::enforce_revocation_dates) is set.
     ///
-    /// A newer list of an authority replaces an older one, in whichever order or call they are given. Both count if their
-    /// dates and numbers do not tell which is newer, if the newer one is dated in the future, or if they cover different
-    /// distribution points.
+    /// All lists count, in whichever order or call they are given. A certificate that was only put on hold is accepted again
+    /// once a newer list leaves it out, if that list keeps all other entries of the older one.
     ///
     /// # Errors
     /// If there is no list, or one cannot be read. Lists of version 1, delta lists and indirect lists are not supported.

@@ -3,14 +3,14 @@
 //! rustls looks only at the first list that covers a certificate. So the newest list comes first, and each other list
 //! that still counts gets a verifier of its own.
 
-use std::{cmp::Reverse, sync::Arc, time::SystemTime};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::SystemTime};
 
 use actor_wire::input::pem::fields;
 use der::{
     Decode, Tag, Tagged,
     asn1::{AnyRef, GeneralizedTime, ObjectIdentifier, UintRef, UtcTime},
 };
-use webpki::OwnedCertRevocationList;
+use webpki::{BorrowedCertRevocationList, RevocationReason};
 
 use crate::{
     CertificateError,
@@ -92,7 +92,11 @@ pub(crate) struct RevocationList {
     issued: SystemTime,
     /// Big-endian, without leading zeros. Empty if the list has none.
     number: Vec<u8>,
+    entries: Entries,
 }
+
+/// The serial numbers on a list, each with the reason for its revocation.
+type Entries = BTreeMap<Vec<u8>, Option<RevocationReason>>;
 
 impl RevocationList {
     pub(crate) fn new(der: &[u8]) -> Result<Self, CertificateError> {
@@ -102,12 +106,21 @@ impl RevocationList {
                  which `openssl ca` writes if `crlnumber` is set"
             ))
         };
-        OwnedCertRevocationList::from_der(der).map_err(|error| unsupported(error.to_string()))?;
-        Self::parse(der).map_err(|error| unsupported(error.to_string()))
+        let entries = Self::entries(der).map_err(|error| unsupported(error.to_string()))?;
+        Self::parse(der, entries).map_err(|error| unsupported(error.to_string()))
+    }
+
+    fn entries(der: &[u8]) -> Result<Entries, webpki::Error> {
+        let mut entries = Entries::new();
+        for entry in &BorrowedCertRevocationList::from_der(der)? {
+            let entry = entry?;
+            entries.insert(entry.serial_number.to_vec(), entry.reason_code);
+        }
+        Ok(entries)
     }
 
     /// Reads the structure of RFC 5280, section 5.1.
-    fn parse(der: &[u8]) -> der::Result<Self> {
+    fn parse(der: &[u8], entries: Entries) -> der::Result<Self> {
         let malformed = || Err(Tag::Sequence.value_error());
         let [content, ..] = fields(AnyRef::from_der(der)?)?[..] else { return malformed() };
         let [_version, _algorithm, issuer, issued, .., extensions] = fields(content)?[..] else { return malformed() };
@@ -122,6 +135,7 @@ impl RevocationList {
             distribution_point: None,
             issued: SystemTime::UNIX_EPOCH + issued,
             number: Vec::new(),
+            entries,
         };
         for extension in fields(AnyRef::from_der(extensions.value())?)? {
             let [id, .., value] = fields(extension)?[..] else { return malformed() };
@@ -141,7 +155,13 @@ impl RevocationList {
         let covers_it = self.distribution_point.is_none() || self.distribution_point == other.distribution_point;
         let is_later = self.issued > other.issued || self.order() > other.order();
         let is_earlier = self.issued < other.issued || self.order() < other.order();
-        has_same_authority && covers_it && is_later && !is_earlier
+        has_same_authority && covers_it && is_later && !is_earlier && self.keeps_revocations_of(other)
+    }
+
+    /// Returns `false` if this list leaves out a certificate that the other has revoked. Only a hold can be lifted.
+    fn keeps_revocations_of(&self, other: &Self) -> bool {
+        let hold = Some(RevocationReason::CertificateHold);
+        other.entries.iter().all(|(serial, reason)| *reason == hold || self.entries.contains_key(serial))
     }
 
     fn has_other_key(&self, other: &Self) -> bool {
