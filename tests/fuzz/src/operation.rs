@@ -17,7 +17,7 @@ use bytes::BytesMut;
 use transport_memory::MemoryTransport;
 
 /// The operations that are called like methods. The first byte of an input selects one.
-pub const OPERATIONS: [&str; 22] = [
+pub const OPERATIONS: [&str; 23] = [
     "lookup",
     "stop",
     "link",
@@ -40,6 +40,7 @@ pub const OPERATIONS: [&str; 22] = [
     "open_posts",
     "retry_posts",
     "drop_posts",
+    "release_earlier",
 ];
 
 const PEER: NodeId = NodeId::from_bits(7);
