@@ -4,7 +4,7 @@ use base64::{
     Engine, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
-use der::{Decode, Reader, Tag, Tagged, asn1::AnyRef};
+use der::{Decode, Reader, SliceReader, Tag, Tagged, asn1::AnyRef};
 
 /// As lenient as the decoder of rustls.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -14,9 +14,10 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
         .with_decode_allow_trailing_bits(true),
 );
 
-const PKCS_7: Kind = Kind::Container("PKCS #7 (convert it with `openssl pkcs7 -print_certs`)");
-const PKCS_12: Kind = Kind::Container("PKCS #12 (convert it with `openssl pkcs12 -nodes`)");
-const WITH_TRUST: Kind = Kind::Container("a TRUSTED CERTIFICATE with trust settings (convert it with `openssl x509`)");
+const PKCS_7: Kind = Kind::Unsupported("PKCS #7 (convert it with `openssl pkcs7 -print_certs`)");
+const PKCS_12: Kind = Kind::Unsupported("PKCS #12 (convert it with `openssl pkcs12 -nodes`)");
+const WITH_TRUST: Kind = Kind::Unsupported("a TRUSTED CERTIFICATE with trust settings, which are not supported");
+const REQUEST: Kind = Kind::Other("a certificate request");
 
 /// The reason why a file is refused. No variant can hold a part of the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -36,8 +37,8 @@ pub enum PemError {
     Encrypted,
     #[error("the key is not in the format PKCS #1, PKCS #8 or SEC1")]
     KeyFormat,
-    #[error("it contains {0}")]
-    Container(&'static str),
+    #[error("it has PKCS #7 that may hold revocation lists; convert it with `openssl pkcs7 -print_certs`")]
+    WrappedLists,
 }
 
 pub(super) struct Item {
@@ -52,8 +53,14 @@ pub(super) enum Kind {
     RevocationList,
     PrivateKey,
     EncryptedKey,
-    /// An unsupported format that may hold certificates or lists, and so must not be skipped.
-    Container(&'static str),
+    /// A format that may hold certificates, and is skipped with a warning.
+    Unsupported(&'static str),
+    /// PKCS #7 that may hold revocation lists, which must not be skipped.
+    WrappedLists,
+    /// A block with text before its BEGIN marker, or a marker without a block.
+    Disabled {
+        line: usize,
+    },
     Other(&'static str),
 }
 
@@ -64,26 +71,23 @@ impl Item {
             "ENCRYPTED PRIVATE KEY" => Kind::EncryptedKey,
             _ if label.ends_with("PRIVATE KEY") && body.contains("Proc-Type:") => Kind::EncryptedKey,
             "CERTIFICATE" | "X509 CERTIFICATE" | "X.509 CERTIFICATE" | "X509 CRL" | "CRL" | "PRIVATE KEY"
-            | "RSA PRIVATE KEY" | "EC PRIVATE KEY" => return Self::from_base64(body),
+            | "RSA PRIVATE KEY" | "EC PRIVATE KEY" => return Self::from_der(decode(body)?),
             // Settings behind the certificate may forbid its use.
-            "TRUSTED CERTIFICATE" => match Self::from_base64(body) {
-                Some(item) => return Some(item),
-                None => WITH_TRUST,
-            },
-            "PKCS7" | "CMS" => PKCS_7,
+            "TRUSTED CERTIFICATE" => {
+                let der = decode(body)?;
+                let certificate = SliceReader::new(&der).ok()?.tlv_bytes().ok()?;
+                if certificate == der {
+                    return Self::from_der(der);
+                }
+                WITH_TRUST
+            }
+            "PKCS7" | "CMS" => Kind::of_pkcs_7(&decode(body)?),
             "OPENSSH PRIVATE KEY" => Kind::Other("a key in the format of OpenSSH"),
             "PUBLIC KEY" | "RSA PUBLIC KEY" => Kind::Other("a public key"),
-            "CERTIFICATE REQUEST" | "NEW CERTIFICATE REQUEST" => Kind::Other("a certificate request"),
+            "CERTIFICATE REQUEST" | "NEW CERTIFICATE REQUEST" => REQUEST,
             _ => Kind::Other("PEM of another kind"),
         };
         Some(Self { kind, der: Vec::new() })
-    }
-
-    fn from_base64(body: &str) -> Option<Self> {
-        // JSON and env files escape their line breaks.
-        let body = body.replace("\\n", "").replace("\\r", "");
-        let body: String = body.split_whitespace().collect();
-        Self::from_der(BASE64.decode(body).ok()?)
     }
 
     /// Returns `None` unless the bytes are exactly one value of a known structure.
@@ -98,7 +102,7 @@ impl Item {
             // The first field is a version, which is 0 or 1 for keys.
             [Tag::Integer, ..] if matches!(first.value(), [3]) => PKCS_12,
             [Tag::Integer, ..] => Kind::PrivateKey,
-            [Tag::ObjectIdentifier, _] => PKCS_7,
+            [Tag::ObjectIdentifier, _] => Kind::of_pkcs_7(&der),
             _ => return None,
         };
         Some(Self { kind, der })
@@ -109,8 +113,16 @@ impl Kind {
     /// A list has its dates among its own fields. A certificate has them one level further down (RFC 5280).
     fn of_signed(content: AnyRef<'_>) -> Option<Self> {
         let parts = fields(content).ok()?;
-        let has_date = parts.iter().any(|part| matches!(part.tag(), Tag::UtcTime | Tag::GeneralizedTime));
-        Some(if has_date { Self::RevocationList } else { Self::Certificate })
+        let tags: Vec<Tag> = parts.iter().map(Tagged::tag).collect();
+        Some(match tags[..] {
+            _ if tags.contains(&Tag::UtcTime) || tags.contains(&Tag::GeneralizedTime) => Self::RevocationList,
+            [Tag::Integer, Tag::Sequence, Tag::Sequence] | [Tag::Integer, Tag::Sequence, Tag::Sequence, _] => REQUEST,
+            _ => Self::Certificate,
+        })
+    }
+
+    fn of_pkcs_7(der: &[u8]) -> Self {
+        if has_lists(der) == Some(false) { PKCS_7 } else { Self::WrappedLists }
     }
 
     pub(super) fn name(self) -> &'static str {
@@ -119,9 +131,23 @@ impl Kind {
             Self::RevocationList => "a revocation list",
             Self::PrivateKey => "a private key",
             Self::EncryptedKey => "an encrypted private key",
-            Self::Container(name) | Self::Other(name) => name,
+            Self::WrappedLists => "PKCS #7 with revocation lists",
+            Self::Disabled { .. } => "a marker that is commented out or stands alone",
+            Self::Unsupported(name) | Self::Other(name) => name,
         }
     }
+}
+
+fn decode(body: &str) -> Option<Vec<u8>> {
+    let body: Vec<u8> = body.bytes().filter(|byte| byte.is_ascii() && !byte.is_ascii_whitespace()).collect();
+    BASE64.decode(body).ok()
+}
+
+/// Looks at the field `crls` of PKCS #7, which has the tag 1 (RFC 2315, section 9.1).
+fn has_lists(pkcs_7: &[u8]) -> Option<bool> {
+    let content = fields(AnyRef::from_der(pkcs_7).ok()?).ok()?.pop()?;
+    let parts = fields(AnyRef::from_der(content.value()).ok()?).ok()?;
+    Some(parts.iter().any(|part| part.tag().number().value() == 1 && !part.value().is_empty()))
 }
 
 /// Returns the fields of a sequence.

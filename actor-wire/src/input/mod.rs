@@ -1,6 +1,6 @@
 //! Reads what operators provide: keys, certificates, tokens and exports, as editors and shells save them.
 //!
-//! Transports, stores and the gateway share this code. Input is read whole or refused, and no error quotes it.
+//! Transports, stores and the gateway share this code. Nothing is dropped in silence, and no error quotes the input.
 
 #[cfg(feature = "pem")]
 mod item;
@@ -10,4 +10,4 @@ pub mod pem;
 mod scan;
 mod text;
 
-pub use self::text::{decode, is_key_material, shown_path, stray_characters, trim, unquote};
+pub use self::text::{decode, is_key_material, shown_path, stray_characters, trim, unquote, without_login};

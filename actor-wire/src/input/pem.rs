@@ -49,12 +49,24 @@ fn all<T: From<Vec<u8>>>(file: &[u8], wanted: Kind) -> Result<Vec<T>, PemError> 
     for item in items(file) {
         let Item { kind, der } = item?;
         match kind {
-            Kind::Container(name) => return Err(PemError::Container(name)),
+            Kind::WrappedLists if wanted == Kind::RevocationList => return Err(PemError::WrappedLists),
             _ if kind == wanted => found.push(T::from(der)),
             _ => others.push(kind),
         }
     }
-    if found.is_empty() { Err(missing(file, wanted, &others)) } else { Ok(found) }
+    if found.is_empty() {
+        return Err(missing(file, wanted, &others));
+    }
+    for kind in others {
+        match kind {
+            Kind::Disabled { line } => tracing::warn!(line, "a part of a PEM file is skipped: {}", kind.name()),
+            Kind::Unsupported(_) | Kind::WrappedLists => {
+                tracing::warn!("a part of a PEM file is skipped: {}", kind.name())
+            }
+            _ => {}
+        }
+    }
+    Ok(found)
 }
 
 fn missing(file: &[u8], wanted: Kind, others: &[Kind]) -> PemError {

@@ -3,10 +3,12 @@
 use std::path::Path;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
-const QUOTES: [char; 2] = ['"', '\''];
+pub(super) const QUOTES: [char; 2] = ['"', '\''];
 
 /// The length of the shortest key in text, which is the seed of an NKey.
 const KEY_LENGTH_MIN: usize = 58;
+/// An encoded key has at least this many capital letters, and a path rarely does.
+const KEY_CAPITALS_MIN: usize = 12;
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes. Removes the mark.
 ///
@@ -75,9 +77,28 @@ pub fn is_key_material(text: &str) -> bool {
     if text.contains("--BEGIN") || text.contains("--END") {
         return true;
     }
+    // The dashes of PEM's markers in base64, from UTF-8 and from UTF-16, wherever they are in the file.
+    if ["LS0t", "LQAt"].iter().any(|dashes| text.matches(dashes).count() > 1) {
+        return true;
+    }
     let text = unquote(text);
-    let encoded = text.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(byte));
-    // How DER, PEM and an NKey's seed begin when they are encoded.
-    let begins_like_key = ["MI", "MH", "MF", "ME", "MC", "LS0t", "SU"].iter().any(|start| text.starts_with(start));
-    begins_like_key && encoded.count() >= KEY_LENGTH_MIN
+    let encoded = text.bytes().take_while(|&byte| is_base64(byte));
+    let capitals = encoded.clone().filter(u8::is_ascii_uppercase).count();
+    // How DER and an NKey's seed begin when they are encoded.
+    let begins_like_key = ["MI", "MH", "MF", "ME", "MC", "SU"].iter().any(|start| text.starts_with(start));
+    begins_like_key && encoded.count() >= KEY_LENGTH_MIN && capitals >= KEY_CAPITALS_MIN
+}
+
+pub(super) fn is_base64(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || b"+/".contains(&byte)
+}
+
+/// Returns a URL for messages, with `***` in place of its login. The user is hidden, too, because it may be a token.
+#[must_use]
+pub fn without_login(url: &str) -> String {
+    let Some((login, server)) = url.rsplit_once('@') else { return url.into() };
+    match login.split_once("://") {
+        Some((scheme, _)) if scheme.chars().all(char::is_alphabetic) => format!("{scheme}://***@{server}"),
+        _ => format!("***@{server}"),
+    }
 }

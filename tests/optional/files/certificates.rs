@@ -109,11 +109,22 @@ async fn a_key_in_place_of_its_path_is_not_quoted() {
     let authority = save(&folder, "ca", ca.pem());
     let chain = save(&folder, "chain", issued.pem());
     let pem = issued.key_pem();
-    for key in [pem.to_owned(), BASE64_STANDARD.encode(pem), BASE64_STANDARD.encode(der(pem))] {
+    let mut keys = vec![pem.to_owned(), BASE64_STANDARD.encode(format!("Bag Attributes\n{pem}"))];
+    keys.extend(forms(pem).into_iter().map(|(_, file)| BASE64_STANDARD.encode(file)));
+    for key in keys {
         assert_all_refuse(&authority, &chain, &key, "PEM text", &key).await;
         assert_discreet(Trust::from_pem_file(&key).unwrap_err(), "PEM text", &key);
         let etcd = EtcdOptions::new().client_certificate_files(&chain, &key);
         let nats = NatsTransport::new().credentials_file("localhost", &key);
         assert_discreet(format!("{etcd:?} {nats:?} {issued:?} {:?}", issued.identity()), "PEM text", &key);
+    }
+}
+
+#[test]
+fn a_long_path_is_shown() {
+    for start in ["/srv", "MEDIA", "SUPPORT"] {
+        let path = format!("{start}/{}ca", "certificates/".repeat(12));
+        let error = Trust::from_pem_file(&path).unwrap_err().to_string();
+        assert!(error.contains(&path), "{error}");
     }
 }

@@ -1,9 +1,10 @@
 //! The reader that all parts share.
 
+use actor_testkit::{CapturedLog, in_own_process};
 use actor_wire::{input::pem, split_mix};
 use transport_security::DevelopmentCa;
 
-use super::saved::{block, der, forms};
+use super::saved::{block, der, forms, pkcs_7};
 
 fn read(file: impl AsRef<[u8]>) -> Result<Vec<Vec<u8>>, pem::PemError> {
     pem::certificates(file.as_ref())
@@ -20,31 +21,35 @@ fn outline(draw: &mut impl FnMut(usize) -> usize) -> Vec<u8> {
 }
 
 #[test]
-fn joined_files_are_read_whole_and_damage_drops_no_certificate() {
-    for seed in actor_testkit::seeds(5000) {
-        let mut state = seed;
-        let mut draw = |bound: usize| {
-            state = split_mix(state);
-            state as usize % bound
-        };
-        let certificates: Vec<_> = (0..=draw(4)).map(|_| outline(&mut draw)).collect();
-        let mut file = Vec::new();
-        let mut last_start = 0;
-        for certificate in &certificates {
-            let forms = forms(&block("CERTIFICATE", certificate));
-            last_start = file.len();
-            file.extend(&forms[draw(forms.len())].1);
-        }
-        assert_eq!(read(&file).as_ref(), Ok(&certificates), "seed {seed}");
+fn joined_files_are_read_whole_and_damage_drops_no_certificate_in_silence() {
+    in_own_process(|| {
+        let log = CapturedLog::start();
+        for seed in actor_testkit::seeds(5000) {
+            let mut state = seed;
+            let mut draw = |bound: usize| {
+                state = split_mix(state);
+                state as usize % bound
+            };
+            let certificates: Vec<_> = (0..=draw(4)).map(|_| outline(&mut draw)).collect();
+            let mut file = Vec::new();
+            let mut last_start = 0;
+            for certificate in &certificates {
+                let forms = forms(&block("CERTIFICATE", certificate));
+                last_start = file.len();
+                file.extend(&forms[draw(forms.len())].1);
+            }
+            assert_eq!(read(&file).as_ref(), Ok(&certificates), "seed {seed}");
 
-        let cut = last_start + 50 + draw(80);
-        assert!(read(&file[..cut]).is_err(), "seed {seed}");
+            let cut = last_start + 50 + draw(80);
+            assert!(read(&file[..cut]).is_err(), "seed {seed}");
 
-        file.remove(draw(file.len()));
-        if let Ok(found) = read(&file) {
-            assert_eq!(found.len(), certificates.len(), "seed {seed}");
+            file.remove(draw(file.len()));
+            let warnings = log.lines(&[]).len();
+            if let Ok(found) = read(&file) {
+                assert!(found.len() == certificates.len() || log.lines(&[]).len() > warnings, "seed {seed}");
+            }
         }
-    }
+    });
 }
 
 #[test]
@@ -76,12 +81,48 @@ fn a_bundle_with_one_bad_part_is_refused_with_the_cause() {
         (good.replace(second_line, ""), "damaged"),
         (good.replace(second_line, &"!".repeat(64)), "damaged"),
         (good.replace("END CERTIFICATE", "END X509 CRL"), "END line"),
-        (block("PKCS7", b"any"), "PKCS #7"),
-        (block("TRUSTED CERTIFICATE", &[der(good), vec![0x30, 0]].concat()), "trust settings"),
+        (block("TRUSTED CERTIFICATE", &der(good)[..200]), "damaged"),
     ] {
         for bundle in [format!("{good}{bad}"), format!("{bad}\n{good}")] {
             let error = read(&bundle).expect_err(&bundle).to_string();
             assert!(error.contains(cause), "{error}: {bundle}");
         }
     }
+}
+
+#[test]
+fn disabled_and_unsupported_parts_are_skipped_with_a_warning() {
+    in_own_process(|| {
+        let log = CapturedLog::start();
+        let ca = DevelopmentCa::new().unwrap();
+        let removed = DevelopmentCa::new().unwrap();
+        let removed = removed.pem();
+        let mut parts = vec![
+            pkcs_7(&der(removed), &[]),
+            block("TRUSTED CERTIFICATE", &[der(removed), vec![0x30, 0]].concat()),
+            "Paste the next one below, from -----BEGIN CERTIFICATE-----\n".into(),
+            "-----END CERTIFICATE-----\n".into(),
+        ];
+        for prefix in ["#", "# old: ", "# # ", "DISABLED ", "x", "REM ", "<!-- ", "-- ", "!", "停用"] {
+            parts.push(format!("{prefix}{removed}"));
+            parts.push(removed.lines().map(|line| format!("{prefix}{line}\n")).collect());
+            parts.push(format!("{prefix}{}\n", removed.repeat(2).replace(['\r', '\n'], " ")));
+        }
+        for part in parts {
+            let warnings = log.lines(&["WARN", "skipped"]).len();
+            let bundle = format!("{part}{}{part}", ca.pem());
+            assert_eq!(read(&bundle), Ok(vec![der(ca.pem())]), "{part}");
+            assert!(log.lines(&["WARN", "skipped"]).len() > warnings, "{part}");
+            transport_security::Trust::from_pem(bundle).expect(&part);
+            read(&part).expect_err(&part);
+        }
+    });
+}
+
+#[test]
+fn a_request_is_no_certificate() {
+    let key = rcgen::KeyPair::generate().unwrap();
+    let request = rcgen::CertificateParams::default().serialize_request(&key).unwrap();
+    let error = read(request.der()).unwrap_err().to_string();
+    assert!(error.contains("found a certificate request"), "{error}");
 }

@@ -28,6 +28,7 @@ pub(super) fn forms(pem: &str) -> Vec<(&'static str, Vec<u8>)> {
     forms.push(("escaped", format!("{}\n", pem.escape_debug()).into()));
     forms.push(("no white space", pem.replace(['\r', '\n'], "").into()));
     forms.push(("comments", format!("\n# Főtanúsítvány\nsubject=CN = a\n{pem}---\n").into()));
+    forms.push(("quoted", format!("{pem:?}\n").into()));
     forms.push(("DER", der(pem)));
     forms
 }
@@ -58,4 +59,22 @@ pub(super) fn assert_discreet(error: impl Debug + Display, cause: &str, secret: 
         assert!(!printed.contains(str::from_utf8(part).unwrap()), "{printed}");
         assert!(!printed.contains(format!("{part:?}").trim_matches(['[', ']'])), "{printed}");
     }
+}
+
+/// Returns a DER value with these fields.
+pub(super) fn value(tag: u8, fields: &[&[u8]]) -> Vec<u8> {
+    let content = fields.concat();
+    let header = match u16::try_from(content.len()).unwrap().to_be_bytes() {
+        [0, low @ ..0x80] => vec![tag, low],
+        [0, low] => vec![tag, 0x81, low],
+        [high, low] => vec![tag, 0x82, high, low],
+    };
+    [header, content].concat()
+}
+
+pub(super) fn pkcs_7(certificates: &[u8], lists: &[u8]) -> String {
+    let data =
+        value(0x30, &[&[2, 1, 1, 0x31, 0, 0x30, 0], &value(0xa0, &[certificates]), &value(0xa1, &[lists]), &[0x31, 0]]);
+    let signed_data = [6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 7, 2];
+    block("PKCS7", &value(0x30, &[&signed_data, &value(0xa0, &[&data])]))
 }
