@@ -11,7 +11,7 @@ use transport_security::{Identity, Tls, Trust};
 use transport_tls::TlsTransport;
 use transport_websocket::WebSocketTransport;
 
-use super::saved::{der, forms, save};
+use super::saved::{block, der, forms, pkcs_7, save, value};
 use crate::zoo::{meet, mutual};
 
 /// The serial number of the node that has the lists. Its peers have 1 to 3.
@@ -19,7 +19,9 @@ const OWN: u64 = 9;
 
 struct Authority {
     issuer: Issuer<'static, KeyPair>,
+    /// The certificate of the root.
     pem: String,
+    intermediates: String,
 }
 
 impl Authority {
@@ -29,7 +31,16 @@ impl Authority {
         params.distinguished_name.push(DnType::CommonName, name);
         let key = KeyPair::generate().unwrap();
         let pem = params.self_signed(&key).unwrap().pem();
-        Self { issuer: Issuer::new(params, key), pem }
+        Self { issuer: Issuer::new(params, key), pem, intermediates: String::new() }
+    }
+
+    fn intermediate(&self, serial: u64) -> Self {
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.serial_number = Some(serial.into());
+        let key = KeyPair::generate().unwrap();
+        let intermediates = params.signed_by(&key, &self.issuer).unwrap().pem();
+        Self { issuer: Issuer::new(params, key), pem: self.pem.clone(), intermediates }
     }
 
     fn trust(&self) -> Trust {
@@ -39,9 +50,10 @@ impl Authority {
     /// Returns a certificate, followed by its key.
     fn issue(&self, serial: u64) -> String {
         let mut params = CertificateParams::new(["node".into(), "127.0.0.1".into()]).unwrap();
+        params.use_authority_key_identifier_extension = true;
         params.serial_number = Some(serial.into());
         let key = KeyPair::generate().unwrap();
-        params.signed_by(&key, &self.issuer).unwrap().pem() + key.serialize_pem().as_str()
+        params.signed_by(&key, &self.issuer).unwrap().pem() + self.intermediates.as_str() + key.serialize_pem().as_str()
     }
 
     fn tls(&self, serial: u64, trust: Trust) -> Tls {
@@ -122,9 +134,12 @@ async fn a_list_counts_in_each_form_also_behind_an_older_one() {
 #[tokio::test]
 async fn all_lists_count_in_any_order_but_a_newer_one_can_lift_a_hold() {
     let ca = Authority::new("ca");
-    let expired = CertificateRevocationListParams { next_update: date_time_ymd(2024, 1, 1), ..list(2023, 1, &[1]) };
+    let expired = || CertificateRevocationListParams { next_update: date_time_ymd(2024, 1, 1), ..list(2023, 1, &[1]) };
     for (case, one, two, revoked) in [
-        ("expired", expired, list(2024, 2, &[1, 2]), vec![1, 2]),
+        ("expired and left out", expired(), part("b", list(2024, 2, &[])), vec![1]),
+        ("expired part", part("a", expired()), part("b", list(2024, 2, &[])), vec![1]),
+        ("still on hold", on_hold(list(2023, 1, &[1])), on_hold(list(2024, 2, &[1])), vec![1]),
+        ("expired", expired(), list(2024, 2, &[1, 2]), vec![1, 2]),
         ("left out", list(2023, 1, &[1]), list(2024, 2, &[2]), vec![1, 2]),
         ("later date", on_hold(list(2023, 1, &[1])), list(2024, 1, &[2]), vec![2]),
         ("higher number", on_hold(list(2024, 255, &[1])), list(2024, 256, &[2]), vec![2]),
@@ -221,4 +236,97 @@ async fn a_renewed_certificate_keeps_the_lists_that_the_program_has_set() {
     tls.set_trust(ca.trust().with_revocations(ca.sign(list(2024, 1, &[1]))).unwrap()).unwrap();
     save(&folder, "node", ca.issue(OWN + 1));
     assert_eq!(ca.revoked_at(tls, TlsTransport::new).await, [1]);
+}
+
+#[tokio::test]
+async fn a_list_behind_a_comment_counts_unless_its_data_is_commented_out() {
+    let ca = Authority::new("ca");
+    let old = ca.sign(list(2023, 1, &[]));
+    let new = ca.sign(list(2024, 2, &[2]));
+    let one_line = format!("# issued by ca {}", new.replace(['\r', '\n'], " "));
+    ca.trust().with_revocations(format!("{old}{}", &one_line[..100])).unwrap_err();
+    let commented = new.lines().map(|line| format!("# {line}\n")).collect();
+    for (text, revoked) in [(one_line, vec![2]), (format!("# issued by ca{new}"), vec![2]), (commented, vec![])] {
+        assert_eq!(ca.revoked_by(ca.trust().with_revocations(format!("{old}{text}")).unwrap()).await, revoked);
+    }
+}
+
+#[tokio::test]
+async fn a_list_of_another_key_neither_revokes_nor_lifts_a_hold() {
+    let one = Authority::new("ca");
+    let two = Authority::new("ca");
+    // Only the signature tells these lists apart.
+    let same_id =
+        |list| CertificateRevocationListParams { key_identifier_method: KeyIdMethod::PreSpecified(vec![1]), ..list };
+    let first = one.sign(same_id(on_hold(list(2023, 1, &[1]))));
+    let trust = Trust::from_pem(format!("{}{first}{}", one.pem, two.pem)).unwrap();
+    assert!(two.revoked_by(trust.clone()).await.is_empty());
+    let trust = trust.with_revocations(two.sign(same_id(list(2024, 2, &[2])))).unwrap();
+    assert_eq!(one.revoked_by(trust.clone()).await, [1]);
+    assert_eq!(two.revoked_by(trust).await, [2]);
+}
+
+#[tokio::test]
+async fn the_list_of_a_replaced_key_does_not_apply_to_the_new_one() {
+    let old = Authority::new("ca");
+    let new = Authority::new("ca");
+    let folder = TempDir::new().unwrap();
+    let identity = save(&folder, "node", new.issue(OWN));
+    let tls = Tls::mutual_from_files(&identity, &identity, save(&folder, "ca", &old.pem)).unwrap();
+    tls.set_trust(old.trust().with_revocations(old.sign(list(2024, 1, &[1]))).unwrap()).unwrap();
+    save(&folder, "ca", &new.pem);
+    assert!(new.revoked_at(tls, TlsTransport::new).await.is_empty());
+    let trust = new.trust().with_revocations(old.sign(list(2024, 1, &[7]))).unwrap();
+    assert!(new.revoked_by(trust).await.is_empty());
+}
+
+#[tokio::test]
+async fn an_intermediate_authority_revokes_and_can_be_revoked() {
+    let root = Authority::new("root");
+    let ca = root.intermediate(5);
+    let trust = root.trust().with_revocations(ca.sign(list(2024, 1, &[2]))).unwrap().enforce_revocation_dates();
+    assert_eq!(ca.revoked_by(trust.clone()).await, [2]);
+    let lists = [root.sign(list(2023, 1, &[5])), root.sign(list(2024, 2, &[]))];
+    assert_eq!(ca.revoked_by(trust.with_revocations(lists.concat()).unwrap()).await, [1, 2, 3]);
+}
+
+#[tokio::test]
+async fn a_list_with_a_damaged_signature_or_entry_does_not_admit_its_peer() {
+    let root = Authority::new("root");
+    for ca in [root.intermediate(5), root] {
+        let whole = der(&ca.sign(list(2024, 1, &[0x1234])));
+        let entry = whole.windows(2).position(|bytes| bytes == [0x12, 0x34]).unwrap();
+        for place in [entry, whole.len() - 1] {
+            let mut damaged = whole.clone();
+            damaged[place] ^= 1;
+            let own = TlsTransport::new(ca.tls(OWN, ca.trust().with_revocations(damaged).unwrap()));
+            let (_, met) = meet(TlsTransport::new(ca.tls(0x1234, ca.trust())), own).await;
+            assert!(matches!(met, Err(TransportError::Refused(Refusal::BadCertificate))), "{met:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn each_of_many_lists_counts() {
+    let ca = Authority::new("ca");
+    let lists: String = (3..200).map(|serial| ca.sign(list(2024, serial, &[serial]))).collect();
+    assert_eq!(ca.revoked_by(ca.trust().with_revocations(lists).unwrap()).await, [3]);
+}
+
+#[test]
+fn an_unsupported_list_in_a_bundle_is_refused_unless_it_is_empty() {
+    let ca = Authority::new("ca");
+    let date = value(0x17, &[b"240101000000Z"]);
+    let version_1 = |entries: &[u8]| {
+        let content = value(0x30, &[&[0x30, 0, 0x30, 0], &date, &date, entries]);
+        block("X509 CRL", &value(0x30, &[&content, &[0x30, 0, 3, 1, 0]]))
+    };
+    let beside = |list: String| Trust::from_pem(format!("{}{list}", ca.pem));
+    beside(version_1(&[])).unwrap();
+    let entries = value(0x30, &[&value(0x30, &[&[2, 1, 1], &date])]);
+    let wrapped = pkcs_7(&[], &der(&ca.sign(list(2024, 1, &[1]))));
+    for (list, cause) in [(version_1(&entries), "version 2"), (wrapped, "PKCS #7")] {
+        let error = beside(list).unwrap_err().to_string();
+        assert!(error.contains(cause), "{error}");
+    }
 }

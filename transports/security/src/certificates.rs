@@ -14,7 +14,7 @@ use crate::{
         RootCertStore,
         pki_types::{CertificateDer, PrivateKeyDer},
     },
-    revocations::RevocationList,
+    revocation_list::{RevocationList, revokes_nothing},
     spiffe::trust_domain,
 };
 
@@ -25,10 +25,13 @@ use crate::{
 ///
 /// # Formats
 /// Certificates, keys and revocation lists may be in PEM or DER, and files may be joined. Byte order marks, UTF-16, and
-/// spaces or `\n` in place of line breaks do no harm. Comments are skipped, and so are blocks that `#` comments out.
+/// spaces or `\n` in place of line breaks do no harm. Comments are skipped.
 ///
-/// A truncated or damaged block is an error. So are an encrypted key, PKCS #7 and PKCS #12. Of several keys, the first
-/// one is used. No error quotes the input.
+/// A certificate with text before its BEGIN marker, such as `#`, is skipped with a warning. So are PKCS #7, PKCS #12 and a
+/// `TRUSTED CERTIFICATE` with trust settings. A revocation list counts unless its data is commented out, too.
+///
+/// A truncated or damaged block is an error. So are an encrypted key, and revocation lists in PKCS #7. Of several keys,
+/// the first one is used. No error quotes the input.
 pub struct Identity {
     pub(crate) chain: Vec<CertificateDer<'static>>,
     pub(crate) key: PrivateKeyDer<'static>,
@@ -81,7 +84,7 @@ impl fmt::Debug for Identity {
 #[derive(Debug, Clone)]
 pub struct Trust {
     pub(crate) roots: Arc<RootCertStore>,
-    pub(crate) revoked: Vec<RevocationList>,
+    pub(crate) revoked: Vec<Arc<RevocationList>>,
     pub(crate) enforces_dates: bool,
 }
 
@@ -98,11 +101,18 @@ impl Trust {
         for authority in certificates(authorities.as_ref())? {
             roots.add(authority).map_err(|error| CertificateError::Unusable(error.to_string()))?;
         }
-        let trust = Self { roots: Arc::new(roots), revoked: Vec::new(), enforces_dates: false };
-        match pem::revocation_lists(authorities.as_ref()) {
-            Err(PemError::Missing { .. }) => Ok(trust),
-            lists => trust.with_lists(lists),
+        let lists: Vec<Vec<u8>> = match pem::revocation_lists(authorities.as_ref()) {
+            Err(PemError::Missing { .. }) => Vec::new(),
+            lists => lists.map_err(unreadable_list)?,
+        };
+        let mut revoked = Vec::new();
+        for der in lists {
+            match RevocationList::new(&der, &roots.roots) {
+                Err(error) if revokes_nothing(&der) => tracing::warn!(%error, "an empty revocation list is skipped"),
+                list => revoked.push(Arc::new(list?)),
+            }
         }
+        Ok(Self { roots: Arc::new(roots), revoked, enforces_dates: false })
     }
 
     /// Trusts the authorities in a PEM file. Later changes to the file have no effect: see
@@ -121,12 +131,20 @@ impl Trust {
     /// [`enforce_revocation_dates`](Self::enforce_revocation_dates) is set.
     ///
     /// All lists count, in whichever order or call they are given. A certificate that was only put on hold is accepted again
-    /// once a newer list leaves it out, if that list keeps all other entries of the older one.
+    /// once a newer list leaves it out.
+    ///
+    /// A list does not apply to another key of the same name. But a list that no trusted key has signed may be damaged. The
+    /// certificates on it are refused. So are all others of that issuer, unless they name another key than the list
+    /// (`authorityKeyIdentifier`), or the issuer has a newer list.
     ///
     /// # Errors
     /// If there is no list, or one cannot be read. Lists of version 1, delta lists and indirect lists are not supported.
-    pub fn with_revocations(self, lists: impl AsRef<[u8]>) -> Result<Self, CertificateError> {
-        self.with_lists(pem::revocation_lists(lists.as_ref()))
+    pub fn with_revocations(mut self, lists: impl AsRef<[u8]>) -> Result<Self, CertificateError> {
+        let lists: Vec<Vec<u8>> = pem::revocation_lists(lists.as_ref()).map_err(unreadable_list)?;
+        for der in lists {
+            self.revoked.push(Arc::new(RevocationList::new(&der, &self.roots.roots)?));
+        }
+        Ok(self)
     }
 
     /// Enforces the expiry dates (`nextUpdate`) of revocation lists.
@@ -148,14 +166,6 @@ impl Trust {
     pub fn with_revocations_file(self, lists: impl AsRef<Path>) -> Result<Self, CertificateError> {
         self.with_revocations(read(lists.as_ref())?)
     }
-
-    fn with_lists(mut self, lists: Result<Vec<Vec<u8>>, PemError>) -> Result<Self, CertificateError> {
-        let lists = lists.map_err(|error| unreadable("certificate revocation list", error))?;
-        for list in lists {
-            self.revoked.push(RevocationList::new(&list)?);
-        }
-        Ok(self)
-    }
 }
 
 /// Returns the DNS names that a certificate contains, followed by its SPIFFE ID.
@@ -176,6 +186,10 @@ pub(crate) fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
 
 pub(crate) fn private_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, CertificateError> {
     pem::private_key(file).map_err(|error| unreadable("private key", error))
+}
+
+fn unreadable_list(error: PemError) -> CertificateError {
+    unreadable("certificate revocation list", error)
 }
 
 fn unreadable(what: &'static str, error: PemError) -> CertificateError {

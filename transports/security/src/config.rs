@@ -18,14 +18,14 @@ use crate::{
         rustls::{
             ClientConfig, ServerConfig,
             client::{Resumption, WebPkiServerVerifier},
-            server::{WebPkiClientVerifier, danger::ClientCertVerifier},
+            server::WebPkiClientVerifier,
             version::TLS13,
         },
     },
     files::WatchedFiles,
-    revocations::{ListDer, RevocationList, Verifiers},
+    revocation_list::RevocationList,
     spiffe::SpiffeServers,
-    verifier::Verifier,
+    verifier::{ClientVerifier, Verifier},
 };
 
 /// The TLS configuration of a node, for `tls`, `wss` and `quic`.
@@ -64,7 +64,7 @@ struct State {
     identity: Option<Identity>,
     trust: Trust,
     /// The lists from `set_trust`. A renewal of the files must not let their certificates in again.
-    given_lists: Vec<RevocationList>,
+    given_lists: Vec<Arc<RevocationList>>,
     takes_anonymous: bool,
     spiffe: SpiffeServers,
     current: Arc<Current>,
@@ -325,8 +325,10 @@ impl Current {
         spiffe: &SpiffeServers,
     ) -> Result<Self, CertificateError> {
         let own_names = identity.map(|identity| identity.names().to_vec()).unwrap_or_default();
+        let usual = WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider());
         let verifier = Verifier {
-            usual: Arc::new(Verifiers::new(&trust.revoked, |lists| server_verifier(trust, lists))?),
+            usual: usual.build().map_err(unusable)?,
+            trust: trust.clone(),
             own_names,
             spiffe: spiffe.clone(),
             target: None,
@@ -360,17 +362,6 @@ impl<C: Clone> Configs<C> {
     }
 }
 
-/// Returns rustls's own verifier of servers, for these authorities and revocation lists.
-fn server_verifier(trust: &Trust, lists: Vec<ListDer>) -> Result<Arc<WebPkiServerVerifier>, CertificateError> {
-    let mut verifier = WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider())
-        .with_crls(lists)
-        .allow_unknown_revocation_status();
-    if trust.enforces_dates {
-        verifier = verifier.enforce_revocation_expiration();
-    }
-    verifier.build().map_err(unusable)
-}
-
 fn client(identity: Option<&Identity>, verifier: Verifier) -> Result<ClientConfig, CertificateError> {
     let builder = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
@@ -388,33 +379,20 @@ fn client(identity: Option<&Identity>, verifier: Verifier) -> Result<ClientConfi
 }
 
 fn server(identity: &Identity, trust: &Trust, takes_anonymous: bool) -> Result<ServerConfig, CertificateError> {
-    let verifiers = Verifiers::new(&trust.revoked, |lists| client_verifier(trust, lists, takes_anonymous))?;
+    let mut usual = WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider());
+    if takes_anonymous {
+        usual = usual.allow_unauthenticated();
+    }
+    let verifier = ClientVerifier { usual: usual.build().map_err(unusable)?, trust: trust.clone() };
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(unusable)?
-        .with_client_cert_verifier(Arc::new(verifiers))
+        .with_client_cert_verifier(Arc::new(verifier))
         .with_single_cert(identity.chain.clone(), identity.key.clone_key())
         .map_err(unusable)?;
     // Resumed sessions would skip the verification of certificates.
     config.send_tls13_tickets = 0;
     Ok(config)
-}
-
-fn client_verifier(
-    trust: &Trust,
-    lists: Vec<ListDer>,
-    takes_anonymous: bool,
-) -> Result<Arc<dyn ClientCertVerifier>, CertificateError> {
-    let mut verifier = WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider())
-        .with_crls(lists)
-        .allow_unknown_revocation_status();
-    if trust.enforces_dates {
-        verifier = verifier.enforce_revocation_expiration();
-    }
-    if takes_anonymous {
-        verifier = verifier.allow_unauthenticated();
-    }
-    verifier.build().map_err(unusable)
 }
 
 fn unusable(error: impl fmt::Display) -> CertificateError {

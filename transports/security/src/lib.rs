@@ -15,6 +15,7 @@ mod error;
 mod files;
 mod host;
 mod refusal;
+mod revocation_list;
 mod revocations;
 mod spiffe;
 mod stream;

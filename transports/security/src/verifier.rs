@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use actor_transport::DialTarget;
+use webpki::KeyUsage;
 
 use crate::{
+    Trust,
     certificates::names,
     crypto::rustls::{
         CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme,
@@ -15,15 +17,16 @@ use crate::{
         pki_types::{CertificateDer, ServerName, UnixTime},
         server::danger::{ClientCertVerified, ClientCertVerifier},
     },
-    revocations::Verifiers,
+    revocations,
     spiffe::SpiffeServers,
 };
 
 /// Verifies a certificate as usual, except that the server may prove its identity by another name than its host's.
 #[derive(Debug, Clone)]
 pub(crate) struct Verifier {
-    /// rustls's own verifiers, which accept only the name of the dialed host.
-    pub(crate) usual: Arc<Verifiers<WebPkiServerVerifier>>,
+    /// rustls's own verifier, which accepts only the name of the dialed host.
+    pub(crate) usual: Arc<WebPkiServerVerifier>,
+    pub(crate) trust: Trust,
     pub(crate) own_names: Vec<String>,
     pub(crate) spiffe: SpiffeServers,
     pub(crate) target: Option<DialTarget>,
@@ -48,18 +51,18 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.usual.verify(|usual| {
-            let verify = |host: &ServerName<'_>| usual.verify_server_cert(certificate, intermediates, host, ocsp, now);
-            match verify(host) {
-                // rustls checks the name last: the issuer, dates, usage and revocations have passed.
-                Err(Error::InvalidCertificate(
-                    CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-                )) if self.accepts(&names(certificate)) || self.other_hosts.iter().any(|host| verify(host).is_ok()) => {
-                    Ok(ServerCertVerified::assertion())
-                }
-                verified => verified,
+        let verify = |host: &ServerName<'_>| self.usual.verify_server_cert(certificate, intermediates, host, ocsp, now);
+        let verified = match verify(host) {
+            // rustls checks the name last: the issuer, dates and usage have passed.
+            Err(Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) if self.accepts(&names(certificate)) || self.other_hosts.iter().any(|host| verify(host).is_ok()) => {
+                ServerCertVerified::assertion()
             }
-        })
+            verified => verified?,
+        };
+        revocations::check(&self.trust, certificate, intermediates, KeyUsage::server_auth(), now)?;
+        Ok(verified)
     }
 
     fn verify_tls12_signature(
@@ -68,7 +71,7 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.main.verify_tls12_signature(message, certificate, signature)
+        self.usual.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -77,30 +80,39 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.main.verify_tls13_signature(message, certificate, signature)
+        self.usual.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.main.supported_verify_schemes()
+        self.usual.supported_verify_schemes()
     }
 }
 
-impl ClientCertVerifier for Verifiers<dyn ClientCertVerifier> {
+/// Verifies a client's certificate as usual, and then against the revocation lists.
+#[derive(Debug)]
+pub(crate) struct ClientVerifier {
+    pub(crate) usual: Arc<dyn ClientCertVerifier>,
+    pub(crate) trust: Trust,
+}
+
+impl ClientCertVerifier for ClientVerifier {
     fn verify_client_cert(
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.verify(|usual| usual.verify_client_cert(certificate, intermediates, now))
+        let verified = self.usual.verify_client_cert(certificate, intermediates, now)?;
+        revocations::check(&self.trust, certificate, intermediates, KeyUsage::client_auth(), now)?;
+        Ok(verified)
     }
 
     fn client_auth_mandatory(&self) -> bool {
-        self.main.client_auth_mandatory()
+        self.usual.client_auth_mandatory()
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.main.root_hint_subjects()
+        self.usual.root_hint_subjects()
     }
 
     fn verify_tls12_signature(
@@ -109,7 +121,7 @@ impl ClientCertVerifier for Verifiers<dyn ClientCertVerifier> {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.main.verify_tls12_signature(message, certificate, signature)
+        self.usual.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -118,10 +130,10 @@ impl ClientCertVerifier for Verifiers<dyn ClientCertVerifier> {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.main.verify_tls13_signature(message, certificate, signature)
+        self.usual.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.main.supported_verify_schemes()
+        self.usual.supported_verify_schemes()
     }
 }
