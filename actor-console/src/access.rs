@@ -42,19 +42,16 @@ impl Access {
         self.token.is_some()
     }
 
-    /// Checks that clients can send the token in a header.
-    pub(crate) fn check_own_token(&self) -> Result<(), &'static str> {
-        let Some(token) = &self.token else { return Ok(()) };
+    /// Warns if clients cannot send the token in a header, or will probably send another one.
+    pub(crate) fn warn_of_odd_token(&self) {
+        let Some(token) = &self.token else { return };
         if token.is_empty() {
-            return Err("the token is empty, except for white space");
-        }
-        if !token.bytes().all(|byte| matches!(byte, b' '..=b'~' | b'\t')) {
-            return Err("the token must be one line of printable ASCII");
-        }
-        if let Some(stray) = stray_characters(token) {
+            tracing::warn!("the console's token is blank, so it admits no client");
+        } else if !token.bytes().all(|byte| matches!(byte, b' '..=b'~' | b'\t')) {
+            tracing::warn!("the console's token is not one line of printable ASCII, so it admits no client");
+        } else if let Some(stray) = stray_characters(token) {
             tracing::warn!("the console's token {stray}, which clients must send, too");
         }
-        Ok(())
     }
 
     /// Checks the host name in a request, against DNS rebinding.
@@ -93,7 +90,7 @@ impl Access {
         let given = text(headers, &AUTHORIZATION).and_then(|value| value.split_once(' '));
         let given = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, token)| token);
         let is_right = given.is_some_and(|given| same(token.as_bytes(), given.trim().as_bytes()));
-        if is_right { Ok(()) } else { Err(Refusal::Token) }
+        if is_right && !token.is_empty() { Ok(()) } else { Err(Refusal::Token) }
     }
 }
 

@@ -103,7 +103,7 @@ impl ConsoleBuilder {
     /// `http://host:7070/#token=...`. Other clients send the header `Authorization: Bearer <token>`.
     ///
     /// White space and a byte order mark around the token are ignored, so it can come straight from a file. If the rest is
-    /// not one line of ASCII, `serve` fails with [`ConsoleError::Listen`]. Quotes are a part of it, and cause a warning.
+    /// not one line of ASCII, `serve` warns, and no client is admitted. Quotes are a part of it, and cause a warning.
     ///
     /// The console speaks plain HTTP, so anyone on the network path can read the token and the page. Between machines,
     /// use an SSH tunnel or a proxy with TLS.
@@ -161,7 +161,7 @@ impl ConsoleBuilder {
     /// As [`Console::serve`].
     pub async fn serve(self, node: &Node, address: impl ToSocketAddrs) -> Result<Console, ConsoleError> {
         let listen = ConsoleError::Listen;
-        self.access.check_own_token().map_err(|why| listen(io::Error::new(io::ErrorKind::InvalidInput, why)))?;
+        self.access.warn_of_odd_token();
         let addresses: Vec<_> = lookup_host(address).await.map_err(listen)?.collect();
         if !self.access.has_token()
             && let Some(open) = addresses.iter().find(|address| !address.ip().is_loopback())
@@ -186,7 +186,7 @@ impl ConsoleBuilder {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConsoleError {
-    /// The address is in use, or is no address of this machine. Or no client could send the token.
+    /// The address is in use, or is no address of this machine.
     #[error("cannot listen: {0}")]
     Listen(#[source] io::Error),
     /// Other machines can reach the address, and no token was set.

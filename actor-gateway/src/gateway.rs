@@ -422,7 +422,7 @@ impl Gateway {
     /// - [`GatewayError::Certificate`] if the certificate or its key cannot be used.
     /// - [`GatewayError::Contract`] if an actor does not fit its [contract](Self::contract), or the descriptor that is
     ///   generated for it is invalid.
-    /// - [`GatewayError::EmptyToken`] if a bearer token is empty.
+    /// - [`GatewayError::EmptyToken`] if a bearer token is empty, or all of them are only white space.
     /// - [`GatewayError::Origin`] if an [allowed origin](Self::allow_origin) is not a site.
     /// - [`GatewayError::NothingExposed`] if other machines can reach the address, and no name was
     ///   [exposed](Self::expose).
@@ -493,7 +493,7 @@ impl Gateway {
     fn start(self, address: SocketAddr) -> Result<Arc<Shared>, GatewayError> {
         let Self { node, settings, .. } = self;
         let is_public = !address.ip().is_loopback();
-        if settings.access.tokens.iter().any(|token| token.is_empty()) {
+        if settings.access.has_empty_token() {
             return Err(GatewayError::EmptyToken);
         }
         if let Some(origin) = settings.access.bad_site() {

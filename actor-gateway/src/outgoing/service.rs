@@ -8,6 +8,7 @@ use std::{
 
 use actor_core::{ActorRef, MethodList, SystemError};
 use actor_transport::Node;
+use actor_wire::input::{trim, without_login};
 use axum::http::Uri;
 use prost_reflect::ServiceDescriptor;
 use tonic::{Code, metadata::MetadataMap};
@@ -116,7 +117,7 @@ impl GrpcService {
     /// Sends this token with each call, as `Authorization: Bearer <token>`. White space around it is removed.
     #[must_use]
     pub fn bearer_token(self, token: &str) -> Self {
-        let token = actor_wire::input::trim(token);
+        let token = trim(token);
         self.header("authorization", format!("Bearer {token}"))
     }
 
@@ -229,7 +230,7 @@ impl GrpcService {
 
     /// Checks the address, and prepares TLS if it begins with `https`.
     fn dialer(&self) -> Result<Dialer, SystemError> {
-        let bad = |why: &str| SystemError::BadAddress { address: self.address.as_str().into(), why: why.into() };
+        let bad = |why: &str| SystemError::BadAddress { address: without_login(&self.address).into(), why: why.into() };
         let is_usable =
             |address: &Uri| matches!(address.scheme_str(), Some("http" | "https")) && address.host().is_some();
         let address = self.address.parse().ok().filter(is_usable);
@@ -277,13 +278,16 @@ impl GrpcService {
     }
 
     fn failed(&self, why: String) -> SystemError {
-        SystemError::Connect { address: self.address.as_str().into(), why: why.into() }
+        SystemError::Connect { address: without_login(&self.address).into(), why: why.into() }
     }
 }
 
 impl fmt::Debug for GrpcService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Without the headers, which may have a token.
-        f.debug_struct("GrpcService").field("address", &self.address).field("name", &self.name).finish_non_exhaustive()
+        f.debug_struct("GrpcService")
+            .field("address", &without_login(&self.address))
+            .field("name", &self.name)
+            .finish_non_exhaustive()
     }
 }

@@ -75,7 +75,7 @@ type Authorize = Arc<dyn Fn(&Client, &str, &MethodInfo) -> bool + Send + Sync>;
 /// Decides what clients may do.
 #[derive(Clone, Default)]
 pub(crate) struct Access {
-    /// One of them is needed, if there are any.
+    /// One of them is needed, if there are any. They are not trimmed.
     pub(crate) tokens: Vec<Box<str>>,
     pub(crate) authorize: Option<Authorize>,
     /// The methods that are exposed, for the names that have such a list.
@@ -90,14 +90,23 @@ pub(crate) struct Access {
 
 impl Access {
     pub(crate) fn add_token(&mut self, token: &str) {
+        self.tokens.push(token.into());
         let token = trim(token);
+        if token.is_empty() {
+            tracing::warn!("a bearer token is blank, so it admits no client");
+        }
         if let Some(stray) = stray_characters(token) {
             tracing::warn!("a bearer token {stray}, which clients must send, too");
         }
         if !token.is_ascii() || token.contains(['\r', '\n']) {
             tracing::warn!("a bearer token has several lines or is not ASCII, so no header can carry it");
         }
-        self.tokens.push(token.into());
+    }
+
+    /// Returns `true` if a token is empty, or if all tokens are only white space.
+    pub(crate) fn has_empty_token(&self) -> bool {
+        let are_all_blank = !self.tokens.is_empty() && self.tokens.iter().all(|token| trim(token).is_empty());
+        are_all_blank || self.tokens.iter().any(|token| token.is_empty())
     }
 
     /// Checks the client's token.
@@ -105,7 +114,8 @@ impl Access {
         // A token in a query may still have the line break of its file.
         let token = trim(client.token().unwrap_or_default());
         // All tokens are compared, so that the time does not show which one has matched.
-        if self.tokens.is_empty() || self.tokens.iter().fold(false, |found, known| found | is_same(known, token)) {
+        let is_known = self.tokens.iter().fold(false, |found, known| found | is_same(trim(known), token));
+        if self.tokens.is_empty() || (is_known && !token.is_empty()) {
             return Ok(());
         }
         Err(Failure::new(Code::Unauthenticated, "expected a header `Authorization: Bearer ..` with a valid token"))

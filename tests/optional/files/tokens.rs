@@ -2,13 +2,14 @@
 
 use std::net::SocketAddr;
 
+use actor_testkit::{CapturedLog, in_own_process};
 use actor_transport::Node;
 use distributed_actor::{
     Console, Gateway,
     entities::{EtcdStore, PostgresStore},
 };
 use tokio::{
-    io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+    io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpStream},
 };
 
@@ -36,13 +37,46 @@ async fn a_token_loses_the_white_space_of_its_file_and_keeps_its_quotes() {
     }
 }
 
+#[test]
+fn a_token_that_no_client_can_send_causes_a_warning_and_matches_nothing() {
+    in_own_process(|| {
+        tokio::runtime::Runtime::new().unwrap().block_on(async {
+            let log = CapturedLog::start();
+            let node = Node::builder().start().await.unwrap();
+            for (token, cause) in [("\n", "blank"), ("first-half\nsecond-half\n", "line")] {
+                let gateway = Gateway::new(&node).bearer_token("good").bearer_token(token);
+                let gateway = gateway.serve("127.0.0.1:0").await.unwrap();
+                let console = Console::builder().token(token).serve(&node, "127.0.0.1:0").await.unwrap();
+                assert_eq!(log.lines(&["WARN", "token", cause]).len(), 2);
+                assert_eq!(status(gateway.address(), "/openapi.json", "Bearer good").await, 200);
+                for sent in ["", "Bearer ", "Bearer first-half"] {
+                    assert_eq!(status(gateway.address(), "/openapi.json", sent).await, 401);
+                    assert_eq!(status(console.address(), "/metrics", sent).await, 401);
+                }
+                assert_eq!(status(gateway.address(), "/openapi.json?access_token=%0A", "").await, 401);
+            }
+            assert!(log.lines(&["-half"]).is_empty());
+        });
+    });
+}
+
 #[tokio::test]
-async fn a_token_that_no_client_can_send_fails_the_start() {
+async fn a_gateway_does_not_start_with_an_empty_token_or_only_a_blank_one() {
     let node = Node::builder().start().await.unwrap();
-    let error = Gateway::new(&node).bearer_token("\r\n").serve("127.0.0.1:0").await.unwrap_err();
-    assert!(error.to_string().contains("empty"), "{error}");
-    for (token, cause) in [("\n", "empty"), ("first-half\nsecond-half\n", "one line")] {
-        assert_discreet(Console::builder().token(token).serve(&node, "127.0.0.1:0").await.unwrap_err(), cause, token);
+    for gateway in [Gateway::new(&node).bearer_token("\r\n"), Gateway::new(&node).bearer_token("good").bearer_token("")]
+    {
+        let error = gateway.serve("127.0.0.1:0").await.unwrap_err();
+        assert!(error.to_string().contains("empty"), "{error}");
+    }
+}
+
+#[test]
+fn the_login_in_a_url_is_not_printed() {
+    for url in ["http://bank:top-secret@server:1", "nats://top-secret@server:1", "bank:a@top-secret@server:1"] {
+        let nats = transport_nats::NatsTransport::new().cluster([url]).token(url, "top-secret");
+        assert_discreet(format!("{nats:?}"), "server:1", "top-secret");
+        let grpc = distributed_actor::GrpcService::new(url, "bank.Bank");
+        assert_discreet(format!("{grpc:?}"), "server:1", "top-secret");
     }
 }
 
@@ -56,6 +90,23 @@ async fn the_address_of_a_store_may_have_quotes_and_a_line_break() {
         assert_discreet(EtcdStore::connect([etcd]).await.unwrap_err(), &format!("etcd server {server}"), "top-secret");
         let postgres = form.replace("URL", &format!("postgres://bank:top-secret\n@{server}/bank?sslmode=disable"));
         let error = PostgresStore::connect(&postgres).await.unwrap_err();
-        assert_discreet(error, "the password ends with a line break", "top-secret");
+        assert!(!error.to_string().contains("password"), "{error}");
+        assert_discreet(error, "cannot connect", "top-secret");
     }
+}
+
+#[tokio::test]
+async fn a_password_that_postgres_refuses_gets_a_hint() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let server = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let length = client.read_u32().await.unwrap();
+            client.read_exact(&mut vec![0; length as usize - 4]).await.unwrap();
+            client.write_all(b"E\0\0\0\x17SFATAL\0C28P01\0Mno\0\0").await.unwrap();
+        }
+    });
+    let address = format!("postgres://bank:top-secret\n@{server}/bank?sslmode=disable");
+    let error = PostgresStore::connect(&address).await.unwrap_err();
+    assert_discreet(error, "the password ends with a line break", "top-secret");
 }

@@ -1,12 +1,13 @@
 //! Connects to a NATS server, or to another one of its cluster.
 
 use std::{
+    fmt,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use actor_transport::{Address, TransportError};
-use actor_wire::lock;
+use actor_wire::{input::without_login, lock};
 use async_nats::{
     Client, ConnectError, ConnectErrorKind, ConnectOptions, Event,
     rustls::{self, ClientConfig, RootCertStore},
@@ -33,7 +34,7 @@ const INPUT_MESSAGES_MAX: usize = 256 * 1024;
 const SERVERS_MAX: usize = 64;
 
 /// What a node needs to know to connect to servers.
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Access {
     pub(crate) logins: Logins,
     /// The servers of each cluster that the user has named, as `host:port`.
@@ -41,6 +42,19 @@ pub(crate) struct Access {
     #[cfg(feature = "tls")]
     pub(crate) tls: Option<transport_security::Tls>,
     pub(crate) tls_first: bool,
+}
+
+impl fmt::Debug for Access {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let logins: Vec<_> = self.logins.iter().map(|(server, login)| (without_login(server), login)).collect();
+        let shown = |cluster: &Vec<String>| cluster.iter().map(|server| without_login(server)).collect();
+        let clusters: Vec<Vec<String>> = self.clusters.iter().map(shown).collect();
+        let mut access = f.debug_struct("Access");
+        access.field("logins", &logins).field("clusters", &clusters);
+        #[cfg(feature = "tls")]
+        access.field("tls", &self.tls);
+        access.field("tls_first", &self.tls_first).finish()
+    }
 }
 
 /// The server of an address, and the others of its cluster.
@@ -140,6 +154,7 @@ impl Servers {
         let client = connected.map_err(|error| self.explain(authority, patience, &error))?;
         // Servers from version 2.2 on report messages that reach no subscriber.
         if !client.server_info().headers {
+            let authority = without_login(authority);
             return Err(TransportError::Other(format!("the NATS server at {authority} is older than version 2.2")));
         }
         Ok(Server { authority: authority.to_owned(), client, events })
@@ -203,6 +218,7 @@ impl Servers {
     fn explain(&self, authority: &str, patience: Duration, error: &ConnectError) -> TransportError {
         let io = std::error::Error::source(error).and_then(|source| source.downcast_ref::<std::io::Error>());
         let tls = io.and_then(|io| io.get_ref()?.downcast_ref::<rustls::Error>());
+        let server = without_login(authority);
         let what = match (error.kind(), io, tls) {
             (_, _, Some(_)) if !self.has_tls() => {
                 "requires TLS: set `NatsTransport::server_tls`, which needs the feature `tls`".into()
@@ -227,11 +243,11 @@ impl Servers {
                 format!("did not answer within {} s{hint}", patience.as_secs())
             }
             (_, Some(io), _) => {
-                return std::io::Error::new(io.kind(), format!("the NATS server at {authority}: {io}")).into();
+                return std::io::Error::new(io.kind(), format!("the NATS server at {server}: {io}")).into();
             }
             _ => format!("refused this node: {error}"),
         };
-        TransportError::Other(format!("the NATS server at {authority} {what}"))
+        TransportError::Other(format!("the NATS server at {server} {what}"))
     }
 }
 

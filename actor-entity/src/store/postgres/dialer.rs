@@ -16,6 +16,7 @@ use tokio::{
 use tokio_postgres::{
     NoTls,
     config::{LoadBalanceHosts, SslMode},
+    error::SqlState,
 };
 
 use super::{
@@ -97,8 +98,7 @@ impl Dialer {
         };
         let late = |_| Err(StoreError::new(format_args!("it has not answered within {} s", limit.as_secs())));
         let connected = timeout(limit, connecting).await.unwrap_or_else(late);
-        let advice = self.address.advice().unwrap_or_default();
-        connected.map_err(|why| StoreError::new(format_args!("{}: {why}{advice}", host.label)))
+        connected.map_err(|why| StoreError::new(format_args!("{}: {why}", host.label)))
     }
 
     /// Connects to one IP address. Fails if the server is a standby, or a former primary with an older timeline.
@@ -144,10 +144,10 @@ impl Dialer {
             Encryption::Always => SslMode::Require,
         };
         if let Some(open) = &self.open {
-            return attempt(open, mode).await.map_err(|error| failed(&error));
+            return attempt(open, mode).await.map_err(|error| self.explain(&error));
         }
         if encryption == Encryption::Never || host.is_socket() {
-            return attempt(&plain, SslMode::Disable).await.map_err(|error| failed(&error));
+            return attempt(&plain, SslMode::Disable).await.map_err(|error| self.explain(&error));
         }
         let connector = Connector::new(self.address.tls.clone(), &host.name).await?;
         let encrypted = open_with(connector.clone());
@@ -162,10 +162,21 @@ impl Dialer {
         let (second, how) = match encryption {
             Encryption::Allowed if first.as_db_error().is_some() => (attempt(&encrypted, SslMode::Require), "with"),
             Encryption::Preferred if connector.has_begun() => (attempt(&plain, SslMode::Disable), "without"),
-            _ => return Err(failed(&first)),
+            _ => return Err(self.explain(&first)),
         };
-        let both = |second| StoreError::new(format_args!("{}; {how} TLS: {}", failed(&first), failed(&second)));
+        let both =
+            |second| StoreError::new(format_args!("{}; {how} TLS: {}", self.explain(&first), self.explain(&second)));
         second.await.map_err(both)
+    }
+
+    /// Describes why a connection was not opened, with the likely cause if the password was refused.
+    fn explain(&self, error: &tokio_postgres::Error) -> StoreError {
+        if error.code() == Some(&SqlState::INVALID_PASSWORD)
+            && let Some(advice) = self.address.advice()
+        {
+            return StoreError::new(format_args!("{}{advice}", failed(error)));
+        }
+        failed(error)
     }
 
     fn latest(&self) -> MutexGuard<'_, Latest> {
