@@ -221,8 +221,8 @@ fn a_client_that_has_outlived_its_runtime_says_so() {
             }
             drop(runtime);
             if actor.is_local() {
-                // This call ends the idle actor.
-                next.block_on(call()).unwrap_err();
+                // The first call ends the idle actor, and may only say that it has stopped.
+                assert_eq!(system(next.block_on(call())).outcome(), Outcome::NotExecuted);
             }
             let errors = [
                 system(next.block_on(call())),
@@ -258,6 +258,11 @@ impl Saver {
     fn work(&self, time: Duration) {
         thread::sleep(time);
     }
+
+    #[local]
+    fn drain(&self, items: mpsc::Receiver<()>) {
+        items.into_iter().for_each(drop);
+    }
 }
 
 impl Drop for Saver {
@@ -269,7 +274,7 @@ impl Drop for Saver {
 
 #[test]
 fn the_end_of_a_runtime_waits_for_the_drop_of_actors_on_other_threads() {
-    for way in ["dropped", "busy", "in a task", "registered", "standalone", "standalone, leaked"] {
+    for way in ["dropped", "busy", "fed by tasks", "in a task", "registered", "standalone", "standalone, leaked"] {
         for runtime in runtimes() {
             let saved = Arc::<AtomicUsize>::default();
             runtime.block_on(async {
@@ -284,11 +289,18 @@ fn the_end_of_a_runtime_waits_for_the_drop_of_actors_on_other_threads() {
                     saver.work(Duration::ZERO).await.unwrap();
                     match way {
                         "busy" => saver.work(Duration::from_millis(20)).send().unwrap(),
+                        "fed by tasks" => {
+                            let (sender, items) = mpsc::channel();
+                            for sender in vec![sender; 4] {
+                                tokio::spawn(async move { (pending::<()>().await, sender) });
+                            }
+                            saver.drain(items).send().unwrap();
+                        }
                         "in a task" => {
                             let held = (node.clone(), saver);
                             tokio::spawn(async move { (pending::<()>().await, held) });
                         }
-                        "registered" => node.register(&saver.id().to_string(), &saver).unwrap(),
+                        "registered" => node.register(saver.id().to_string(), &saver).unwrap(),
                         "standalone, leaked" => std::mem::forget(saver),
                         _ => {}
                     }
@@ -318,6 +330,23 @@ fn methods_that_block_forever_share_one_limit_at_the_end_of_their_runtime() {
     drop(runtime);
     assert!((Duration::from_secs(5)..LONG).contains(&begun.elapsed()), "{:?}", begun.elapsed());
     for release in releases {
+        release.send(()).unwrap();
+    }
+}
+
+#[test]
+fn a_shutdown_in_the_background_does_not_wait_for_a_dispatcher() {
+    for runtime in runtimes() {
+        let sleeper = Sleeper::default();
+        let (release, released) = mpsc::channel();
+        runtime.block_on(async {
+            let options = SpawnOptions::new().dispatcher(&Dispatcher::thread("stuck").unwrap());
+            standalone::spawn_with(sleeper.clone(), options).block(released).send().unwrap();
+            until(|| sleeper.0.load(SeqCst) == 1).await;
+        });
+        let begun = Instant::now();
+        runtime.shutdown_background();
+        assert!(begun.elapsed() < Duration::from_secs(5));
         release.send(()).unwrap();
     }
 }

@@ -27,6 +27,7 @@
 //!
 //! # Runtimes and ends
 //! - `actor_runtime` remembers the runtime of each actor, for systems that keep none themselves.
+//! - `runtime_thread` lets the end of a runtime wait for the threads of its dispatchers.
 //! - `abandon` drops work whose runtime is gone. It uses a loop, so a long chain of actors cannot overflow the stack.
 //! - `delegations` tracks the pending delegated replies, so that a shutdown can wait for them.
 //! - `cohort` waits for the work that has begun so far, so that new work cannot prolong the wait.

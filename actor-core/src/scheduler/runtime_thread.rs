@@ -47,12 +47,13 @@ pub(super) fn spawn(
     let thread = spawned.thread().clone();
     let listed = Arc::new(RuntimeThread { runtime: runtime.id(), thread, ask_to_end, has_ended: has_ended.clone() });
     lock(&RUNNING).push(listed.clone());
+    let owner = runtime.clone();
     // tokio reports the end of a runtime only by dropping its tasks.
     let at_end = OnDrop(move || {
         if listed.has_ended.is_cancelled() {
             lock(&RUNNING).retain(|other| !Arc::ptr_eq(other, &listed));
         } else {
-            end_all(listed.runtime);
+            end_all(&owner);
         }
     });
     drop(runtime.spawn(async move {
@@ -70,13 +71,37 @@ fn report_end(has_ended: &CancelToken) {
 }
 
 /// Ends all threads of a runtime side by side, so that they share one time limit.
-fn end_all(runtime: Id) {
-    let mut ending: Vec<_> = lock(&RUNNING).extract_if(.., |listed| listed.runtime == runtime).collect();
+fn end_all(runtime: &Handle) {
+    let mut ending: Vec<_> = lock(&RUNNING).extract_if(.., |listed| listed.runtime == runtime.id()).collect();
     for listed in &ending {
         (listed.ask_to_end)();
     }
     // An actor may own its runtime, and so drop it on one of these threads.
     ending.retain(|listed| listed.thread.id() != thread::current().id());
+    // A thread may wait for a task that is dropped after this one. Other workers go on dropping tasks, but a runtime
+    // without workers has to wait elsewhere.
+    #[cfg(not(target_family = "wasm"))]
+    if actor_wire::runtime::workers_of(runtime) == 0 && !ending.is_empty() {
+        return wait_in_blocking_pool(runtime, ending);
+    }
+    wait_for(&ending);
+}
+
+/// Waits on one of the threads for blocking work, which a runtime joins after it has dropped its tasks.
+#[cfg(not(target_family = "wasm"))]
+fn wait_in_blocking_pool(runtime: &Handle, ending: Vec<Arc<RuntimeThread>>) {
+    let spawner = thread::current().id();
+    // The wait is in a drop, because a pool that ends drops the work that has not begun.
+    let waits = OnDrop(move || {
+        // After `shutdown_background`, the pool refuses the work at once, and the program does not want to wait.
+        if thread::current().id() != spawner {
+            wait_for(&ending);
+        }
+    });
+    drop(runtime.spawn_blocking(move || drop(waits)));
+}
+
+fn wait_for(ending: &[Arc<RuntimeThread>]) {
     let is_running = |listed: &&Arc<RuntimeThread>| !listed.has_ended.is_cancelled();
     let waited = ENDED.wait_timeout_while(lock(&RUNNING), END_TIME_MAX, |_| ending.iter().any(|it| is_running(&it)));
     drop(waited.unwrap_or_else(PoisonError::into_inner));
