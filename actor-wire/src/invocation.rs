@@ -1,6 +1,6 @@
 //! Traits with which an actor system encodes arguments, decodes them, and receives results.
 
-use crate::{Codec, MethodInfo, Schema, SystemError, catch_panic};
+use crate::{Codec, MethodInfo, ParameterType, Schema, SystemError, catch_panic};
 
 /// Records one invocation in a system's own format.
 ///
@@ -15,6 +15,12 @@ pub trait InvocationEncoder: Send + 'static {
     /// `true` for the encoder of a node, whose calls can return streams.
     #[doc(hidden)]
     const CARRIES_STREAMS: bool = false;
+
+    /// Returns `true` if a stream is among the recorded arguments.
+    #[doc(hidden)]
+    fn __has_streams(&self) -> bool {
+        false
+    }
 
     /// Reserved for methods with generic parameters of their own, and never called: such methods cannot be distributed.
     ///
@@ -164,6 +170,10 @@ pub trait Arguments<Q>: Send + Sized + 'static {
     /// Returns the structure of each argument: see [`Codec::schema`].
     fn schemas(with_defaults: bool) -> Vec<Schema>;
 
+    /// The type of each argument. It is empty if they have no codec.
+    #[doc(hidden)]
+    const __PARAMETERS: &'static [ParameterType] = &[];
+
     /// Returns the tuple itself, if this type wraps it.
     #[doc(hidden)]
     fn __tuple(&mut self) -> &mut dyn std::any::Any {
@@ -234,6 +244,8 @@ macro_rules! arguments {
                     Err(error) => Err(error),
                 }
             }
+
+            const __PARAMETERS: &'static [ParameterType] = &[$(<Q as Codec<$argument>>::__PARAMETER),*];
 
             #[allow(unused_variables)]
             fn schemas(with_defaults: bool) -> Vec<Schema> {

@@ -1,6 +1,6 @@
 //! The time that a call gets if its caller sets none: with a stream, as a delegated reply, and without a limit.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cell::Cell, collections::BTreeMap, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
@@ -26,6 +26,13 @@ fn upload(parts: Parts) -> Upload {
     Upload { origin: "https://example.com".parse().unwrap(), parts }
 }
 
+fn slow_parts() -> Parts {
+    Streaming::new(stream::iter(0..30).then(async |part| {
+        sleep(SECOND).await;
+        part
+    }))
+}
+
 fn no_parts() -> Parts {
     Streaming::new(stream::empty())
 }
@@ -33,6 +40,7 @@ fn no_parts() -> Parts {
 #[derive(Serialize, Deserialize)]
 enum Body {
     Empty,
+    Nested(Option<Box<Body>>, u8),
     Files(BTreeMap<String, Vec<Upload>>),
 }
 
@@ -74,6 +82,12 @@ struct Studio;
 
 #[distributed_actor]
 impl Studio {
+    #[distributed(spawn)]
+    async fn create(upload: Upload) -> Self {
+        assert_eq!(upload.parts.count().await, 30);
+        Self
+    }
+
     #[distributed]
     async fn store(&mut self, upload: Upload) -> usize {
         upload.parts.count().await
@@ -148,6 +162,7 @@ async fn a_call_gets_an_hour_wherever_its_argument_can_hold_a_stream() {
     check_seconds(no_parts, 3600).await;
     check_seconds(|| upload(no_parts()), 3600).await;
     check_seconds(|| Body::Files([("a".into(), vec![upload(no_parts())])].into()), 3600).await;
+    check_seconds(|| (1_u128, String::new(), true, 0.5, no_parts()), 3600).await;
     check_seconds(|| Body::Empty, 3600).await;
     check_seconds(|| StreamingQuality("high".into()), 10).await;
 }
@@ -159,11 +174,7 @@ async fn a_slow_upload_in_a_field_arrives_and_a_name_alone_gives_no_time() {
     server.register("studio", &local).unwrap();
     let service = client.service(server.address(), "studio").unwrap();
     for studio in [client.resolve(local.id()).unwrap(), service, local] {
-        let parts = stream::iter(0..30).then(async |part| {
-            sleep(SECOND).await;
-            part
-        });
-        assert_eq!(studio.store(upload(Streaming::new(parts))).await, Ok(30));
+        assert_eq!(studio.store(upload(slow_parts())).await, Ok(30));
         assert_eq!(studio.choose(StreamingQuality("high".into()), 1.into()).await, Ok(10));
     }
 }
@@ -211,4 +222,54 @@ async fn a_paused_clock_does_not_end_a_call_without_a_deadline() {
         assert_eq!(outer.block_at(studio).await, Ok(()));
     }
     assert!(begun.elapsed() < 60 * SECOND, "{:?}", begun.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_constructor_has_time_for_a_slow_upload() {
+    let [server, client] = Network::seeded(4).nodes().await;
+    client.spawn_on(server.id(), Studio::spawn_create(upload(slow_parts()))).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_remote_call_finds_a_stream_that_its_type_hides() {
+    let [server, client] = Network::seeded(5).nodes().await;
+    let own = server.spawn(Shelf::<StreamingBody>(None));
+    let shelf: ActorRef<Shelf<StreamingBody>> = client.resolve(own.id()).unwrap();
+    let put = || shelf.put(StreamingBody::File { parts: no_parts() });
+    assert_eq!(put().await, Ok(3600));
+    assert_eq!(put().timeout(3 * SECOND).await, Ok(3));
+}
+
+thread_local! {
+    static DELETED: Cell<usize> = const { Cell::new(0) };
+}
+
+#[derive(Serialize, Deserialize)]
+enum TempFile {
+    Unnamed,
+    Named(String),
+    Part(String, u8),
+    Linked { to: Vec<TempFile> },
+}
+
+impl Drop for TempFile {
+    fn drop(&mut self) {
+        DELETED.set(DELETED.get() + 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_local_call_makes_up_no_value_of_its_parameters() {
+    let shelf = standalone::spawn(Shelf(None));
+    assert_eq!(shelf.put((TempFile::Unnamed, 1)).await, Ok(10));
+    assert_eq!(DELETED.get(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_delegated_call_obeys_the_own_timeout_of_its_actor() {
+    for (own, given) in [(SECOND, 1), (Duration::MAX, 120)] {
+        let worker = standalone::spawn_with(Studio, SpawnOptions::new().call_timeout(own));
+        let front = standalone::spawn(Studio);
+        assert_eq!(front.pass(vec![worker], Duration::ZERO).timeout(120 * SECOND).await, Ok(given));
+    }
 }

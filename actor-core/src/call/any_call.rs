@@ -10,10 +10,11 @@ use super::{
     enqueue::EnqueueMode,
     parts::CallParts,
     result_to::Receiver,
+    stream_arguments::Parameters,
 };
 use crate::{
     ActorSystem, Arguments, CallResult, Callable, FailureOf, Header, InvocationDecoder, Method, MethodInfo,
-    MethodTypes, Schema, SystemError,
+    MethodTypes, RequirementOf, SystemError,
     cell::{ActorCell, AnyActor, Enqueued, Job, MethodTable, Refused, ViewOf},
     system::{
         any_result::{AnyResult, Awaited, ResultSlot},
@@ -29,9 +30,7 @@ pub(crate) struct MethodFacts {
     info: &'static MethodInfo,
     instance: Option<Instance>,
     pub(crate) types: MethodTypes,
-    /// Describes the arguments alone. `None` for a method under `#[local]`.
-    pub(crate) argument_schemas: Option<fn(with_defaults: bool) -> Vec<Schema>>,
-    pub(crate) arguments_need_drop: bool,
+    pub(crate) parameters: Parameters,
     pub(crate) delegates: bool,
     pub(crate) can_wait: bool,
     /// `true` if a caller may try to begin the method on its own task, with `ActorCell::try_begin`.
@@ -106,8 +105,7 @@ impl<M: Method<A>, A: ?Sized + Callable> TypedCall<M, A> {
         info: M::INFO,
         instance: M::INSTANCE,
         types: types_of::<A, M>(),
-        argument_schemas: if M::INFO.is_local() { None } else { Some(M::Args::schemas) },
-        arguments_need_drop: std::mem::needs_drop::<M::Args>(),
+        parameters: Parameters::of::<RequirementOf<A>, M::Args>(),
         delegates: M::DELEGATES,
         can_wait: M::CAN_WAIT,
         may_begin_now: may_begin_now::<M, A>(),
@@ -116,7 +114,7 @@ impl<M: Method<A>, A: ?Sized + Callable> TypedCall<M, A> {
         #[cfg(feature = "keys")]
         convert: match M::INFO.is_local() {
             true => super::recorder::record_converted::<crate::Postcard, crate::As<(), false>>,
-            false => super::recorder::record_converted::<crate::RequirementOf<A>, M::Reply>,
+            false => super::recorder::record_converted::<RequirementOf<A>, M::Reply>,
         },
     };
 

@@ -27,6 +27,8 @@ pub(crate) enum ReplySource<T> {
 
 impl<T: Send + 'static> Delegated<T> {
     /// Replies with the output of a future, which runs beside the actor.
+    ///
+    /// The calls that it makes are nested calls. They have their usual timeouts, within the deadline of the original call.
     pub fn new(reply: impl Future<Output = T> + Send + 'static) -> Self {
         Self(ReplySource::Later(Box::pin(async move { Ok(reply.await) })))
     }

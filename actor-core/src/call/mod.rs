@@ -116,7 +116,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         };
         let target = target.clone();
         Box::pin(async move {
-            options.keep_deadline();
+            options.keep_deadline(target.callee());
             let call = Call::<M, A> { target: &target, args, options, stage: CallStage::New, reply: None };
             call.await
         })
@@ -181,7 +181,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
             // The result of a short `fn` is written where the caller wants it, because moving it is expensive: see `args`.
             let mut result = ResultSlot(None);
             let info = info_of!(M, A);
-            let open = &mut || options.open_local(&local.0, TypedCall::<M, A>::FACTS);
+            let open = &mut || options.open_local(&local.0, info, TypedCall::<M, A>::FACTS.parameters);
             let run = &mut |actor: &mut dyn AnyActor<A::System>| {
                 run_method::<M, A>(local.1, actor, args, &mut result, &mut InPlace)
             };
@@ -292,8 +292,9 @@ impl<T: Send + 'static> Delegated<T> {
     ///
     /// Such calls begin in the order in which their methods have returned.
     ///
-    /// The call has the deadline of the original call, unless you give it a shorter [`timeout`](Call::timeout). A one-way
-    /// message without a deadline leaves it the usual timeout.
+    /// The call has the deadline of the original call, up to the longest [`timeout`](Call::timeout). You can give it a shorter
+    /// one, and a local actor's [own timeout](crate::SpawnOptions::call_timeout) applies, too. A one-way message without a
+    /// deadline leaves the call its usual timeout.
     pub fn to<M, A>(call: Call<'_, M, A>) -> Self
     where
         A: ?Sized + Callable + 'static,

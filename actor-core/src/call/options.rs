@@ -6,13 +6,12 @@ use actor_wire::{FOR_EVER, Instant, RareFields, lock, now};
 use tracing::Span;
 
 use super::{
-    any_call::MethodFacts,
     frame::{current_metadata, current_trace, has_trace_or_metadata},
     header::Header,
     metadata::Metadata,
     parts::Unsent,
     spans::{caller_span, message_has_span},
-    stream_arguments::{takes_stream, takes_stream_here},
+    stream_arguments::Parameters,
     target::Callee,
     trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
 };
@@ -28,9 +27,10 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     /// [a default of its own](crate::SpawnOptions::call_timeout). A call made by a method never gets more time than that method
     /// has left.
     ///
-    /// The stream may be anywhere in an argument, such as in a field. In three cases, it counts only if the parameter's type
-    /// is written with `Streaming`: in a part of unknown structure, such as a tagged enum; for a method under `#[local]`; and
-    /// for a local call in a program with `panic = "abort"`.
+    /// The stream may be anywhere in an argument, such as in a field. A local call encodes nothing, so it does not see a
+    /// stream in a tagged enum or a flattened struct, or behind a key or a tuple's element that is no number or `String`.
+    /// It then gets the hour only if the parameter's type is written with `Streaming`. That rule also decides for methods
+    /// under `#[local]`, and in programs with `panic = "abort"`.
     ///
     /// A timeout above `Limits::call_deadline_max` (1 h) is shortened to that, and the node warns of it once. The actor's node
     /// shortens it to its own limit, too.
@@ -132,10 +132,11 @@ impl CallOptions {
     pub(crate) fn open_local<S: ActorSystem>(
         &self,
         actor: &ActorCell<S>,
-        method: &'static MethodFacts,
+        method: &MethodInfo,
+        parameters: Parameters,
     ) -> Result<Header, SystemError> {
         let settings = actor.system.settings();
-        let timeout = if self.timeout.is_none() && takes_stream_here(method, &actor.system) {
+        let timeout = if parameters.can_hold_stream(method) && self.timeout.is_none() {
             timeout_for_stream(settings, actor.call_timeout())
         } else if let Some(of_actor) = actor.call_timeout() {
             self.timeout_beside(of_actor, settings)
@@ -145,23 +146,16 @@ impl CallOptions {
         self.open_within(&actor.system, timeout)
     }
 
-    /// Opens a call whose arguments are encoded.
-    pub(crate) fn open_encoded(
-        &self,
-        system: &impl ActorSystem,
-        method: &'static MethodFacts,
-    ) -> Result<Header, SystemError> {
-        let timeout = if self.timeout.is_none() && takes_stream(method, system) {
-            timeout_for_stream(system.settings(), None)
-        } else {
-            self.timeout_on(system.settings())
-        };
-        self.open_within(system, timeout)
+    /// Makes the longest timeout the default, for a call whose arguments are encoded and can hold a stream.
+    pub(crate) fn allow_for_stream(&mut self, settings: &Settings) {
+        self.timeout.get_or_insert(settings.call_timeout_max);
     }
 
-    /// Makes the deadline of the running method the default, even if that is later than the usual one.
-    pub(super) fn keep_deadline(&mut self) {
+    /// Makes the deadline of the running method the default, in place of the system's.
+    pub(super) fn keep_deadline<S: ActorSystem>(&mut self, callee: Callee<'_, S>) {
+        let has_own_default = callee.local().is_some_and(|actor| actor.call_timeout().is_some());
         if self.timeout.is_none()
+            && !has_own_default
             && let Some(deadline) = CallScope::current().and_then(|scope| scope.deadline())
         {
             self.timeout = Some(deadline.saturating_duration_since(now()));
@@ -223,21 +217,37 @@ impl CallOptions {
     pub(super) fn open_remote<S: ActorSystem>(
         &mut self,
         callee: Callee<'_, S>,
-        method: &'static MethodFacts,
-        info: &'static MethodInfo,
+        method: &'static MethodInfo,
+        takes_stream: bool,
     ) -> Result<Header, SystemError> {
-        let span = self.span(callee.system.settings(), info, callee.id);
-        let mut header = self.open_encoded(callee.system, method)?;
+        if takes_stream {
+            self.allow_for_stream(callee.system.settings());
+        }
+        let span = self.span(callee.system.settings(), method, callee.id);
+        let mut header = self.open(callee.system)?;
         callee.add_credential(&mut header);
         if callee.may_move_here() {
             // A stream cannot be sent twice.
-            let retry_until = if takes_stream(method, callee.system) { None } else { header.deadline };
+            let retry_until = if takes_stream { None } else { header.deadline };
             self.extras.get_or_insert_default().retry_until = retry_until;
         }
         if span.is_some() {
             self.extras.get_or_insert_default().span = span;
         }
         Ok(header)
+    }
+
+    /// Corrects the header of a remote call whose arguments have shown their stream only when they were encoded.
+    #[cold]
+    pub(super) fn reopen_for_stream(&mut self, system: &impl ActorSystem, header: &mut Header) {
+        self.allow_for_stream(system.settings());
+        if let Ok(longer) = self.open(system) {
+            header.timeout = longer.timeout;
+            header.deadline = longer.deadline;
+        }
+        if let Some(extras) = &mut self.extras {
+            extras.retry_until = None;
+        }
     }
 
     #[inline]

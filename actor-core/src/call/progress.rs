@@ -24,7 +24,7 @@ use super::{
     target::Callee,
 };
 use crate::{
-    ActorSystem, CallSide, ErrorType, MethodInfo, Outcome, SystemError, SystemFailure,
+    ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, SystemError, SystemFailure,
     cell::ActorCell,
     system::{
         any_result::{AnyResult, Awaited, AwaitedResult},
@@ -86,7 +86,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let Some(actor) = self.callee.local() else { return self.remote(cx) };
         if matches!(mode, StartMode::MayRunNow) && !self.method.can_wait {
             let Self { call, options, method, info, .. } = self;
-            let open = &mut || options.open_local(actor, method);
+            let open = &mut || options.open_local(actor, info, method.parameters);
             match actor.try_run(info, options.passes_nothing_on(), open, &mut |actor| call.run(actor, &mut InPlace)) {
                 Tried::Ran => return self.returned(),
                 Tried::Refused(error) | Tried::Panicked(error) => return self.failed(error.into()),
@@ -110,7 +110,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     #[inline]
     fn queue(&mut self, actor: &'a ActorCell<S>, cx: &mut Context<'_>) -> Ended<S> {
         actor.note_call(self.info);
-        let mut header = match self.options.open_local(actor, self.method) {
+        let mut header = match self.options.open_local(actor, self.info, self.method.parameters) {
             Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };
@@ -163,7 +163,8 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     fn remote(&mut self, cx: &mut Context<'_>) -> Ended<S> {
         let Callee { system, id, .. } = self.callee;
         let info = self.info;
-        let header = match self.options.open_remote(self.callee, self.method, info) {
+        let takes_stream = self.method.parameters.can_hold_stream(info);
+        let mut header = match self.options.open_remote(self.callee, info, takes_stream) {
             Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };
@@ -175,6 +176,9 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
                 return Poll::Ready(Err(error));
             }
         };
+        if encoder.__has_streams() && !takes_stream {
+            self.options.reopen_for_stream(system, &mut header);
+        }
         let entered = self.options.remote_span().map(Span::enter);
         // This node cannot know what a call to another one waits for.
         let wait = Wait::begin(header.parent.as_ref(), || true);

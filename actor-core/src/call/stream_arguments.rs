@@ -1,81 +1,76 @@
 //! Finds out whether a method takes a stream. Such a method runs for as long as its stream does, and so gets more time.
 //!
-//! The schemas of the parameters decide. The spelling of a type is the last resort, where no schema shows its parts.
+//! The structure of the parameters decides. The spelling of a type is the last resort, where its structure is hidden.
 
 use std::{
     collections::BTreeMap,
-    ptr,
+    mem::needs_drop,
     sync::{
-        Mutex,
+        Arc, Mutex,
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
 };
 
-use actor_wire::lock;
+use actor_wire::{ParameterType, lock};
 
-use super::any_call::MethodFacts;
-use crate::{ActorSystem, DecodeContext, MethodInfo, Schema, Shape};
+use crate::{Arguments, MethodInfo};
 
-/// Whether each method takes a stream, by the address of its facts.
-static KNOWN: Mutex<BTreeMap<usize, bool>> = Mutex::new(BTreeMap::new());
-/// The addresses of some methods that take none, so that most calls need no lock. Its length is a prime, to spread them.
+/// For each parameter, whether it can hold a stream. `None` if its structure does not show that.
+type Findings = Arc<[Option<bool>]>;
+
+/// The findings, by the address of the list of types.
+static KNOWN: Mutex<BTreeMap<usize, Findings>> = Mutex::new(BTreeMap::new());
+/// Some addresses at which no stream was found, so that most calls need no lock. The length is a prime, to spread them.
 static WITHOUT_STREAM: [AtomicUsize; 1021] = [const { AtomicUsize::new(0) }; 1021];
 
-/// Returns `true` if a parameter of the method can hold a stream.
-#[inline]
-pub(crate) fn takes_stream(method: &'static MethodFacts, system: &impl ActorSystem) -> bool {
-    // A stream has something to drop, and so has each value that holds one.
-    if !method.arguments_need_drop {
-        return false;
-    }
-    let address = ptr::from_ref(method).addr();
-    let slot = &WITHOUT_STREAM[address % WITHOUT_STREAM.len()];
-    if slot.load(Relaxed) == address {
-        return false;
-    }
-    let takes_stream = look_up(method, &|| DecodeContext::new(system.unguarded()));
-    if !takes_stream {
-        slot.store(address, Relaxed);
-    }
-    takes_stream
-}
+/// The types of a method's parameters. `None` if they have nothing to drop, which rules out a stream.
+#[derive(Clone, Copy)]
+pub(crate) struct Parameters(Option<&'static [ParameterType]>);
 
-/// Does what [`takes_stream`] does, for a call whose arguments are not encoded.
-#[inline]
-pub(super) fn takes_stream_here(method: &'static MethodFacts, system: &impl ActorSystem) -> bool {
-    // A schema comes from made-up values, at which a `Deserialize` impl may panic. That must not end a program which
-    // never decodes the type.
-    if cfg!(panic = "unwind") {
-        takes_stream(method, system)
-    } else {
-        method.arguments_need_drop && method.info().takes_stream()
+impl Parameters {
+    pub(crate) const fn of<Q, Args: Arguments<Q>>() -> Self {
+        Self(if needs_drop::<Args>() { Some(Args::__PARAMETERS) } else { None })
     }
-}
 
-/// Returns the known answer, or finds it out. The lock is not held while user code runs.
-#[cold]
-fn look_up(method: &'static MethodFacts, context: &dyn Fn() -> DecodeContext) -> bool {
-    let info = method.info();
-    let Some(describe) = method.argument_schemas else { return info.takes_stream() };
-    let address = ptr::from_ref(method).addr();
-    if let Some(known) = lock(&KNOWN).get(&address) {
-        return *known;
-    }
-    let with_defaults = false;
-    let schemas = context().scope(|| describe(with_defaults));
-    let takes_stream = schemas.iter().enumerate().any(|(position, schema)| can_hold_stream(info, position, schema));
-    lock(&KNOWN).insert(address, takes_stream);
-    takes_stream
-}
-
-/// Returns `true` if the parameter at `position`, which has this schema, can hold a stream.
-fn can_hold_stream(method: &MethodInfo, position: usize, schema: &Schema) -> bool {
-    schema.shapes().iter().any(|shape| match shape {
-        Shape::Follows(_) => true,
-        Shape::Opaque(name) => {
-            let written = method.parameters().get(position).map_or("", |parameter| parameter.ty);
-            method.takes_stream() && (written.contains("Streaming") || name.contains("Streaming"))
+    /// Returns `true` if one of these parameters of `method` can hold a stream.
+    #[inline]
+    pub(crate) fn can_hold_stream(self, method: &MethodInfo) -> bool {
+        let Some(types) = self.0 else { return false };
+        if types.is_empty() {
+            return method.takes_stream();
         }
-        _ => false,
-    })
+        let address = types.as_ptr().addr();
+        let is_ruled_out = !method.takes_stream() && slot_of(address).load(Relaxed) == address;
+        !is_ruled_out && decide(types, method)
+    }
+}
+
+#[cold]
+fn decide(types: &'static [ParameterType], method: &MethodInfo) -> bool {
+    let findings = findings_of(types);
+    if findings.contains(&Some(true)) {
+        return true;
+    }
+    let address = types.as_ptr().addr();
+    slot_of(address).store(address, Relaxed);
+    let mut hidden = method.parameters().iter().zip(&*findings).filter(|(_, found)| found.is_none());
+    // The name of a generic protocol's method includes the generic arguments.
+    method.takes_stream()
+        && hidden.any(|(written, _)| written.ty.contains("Streaming") || method.name().contains("Streaming<"))
+}
+
+/// Searches the types the first time. The lock is not held while user code runs.
+fn findings_of(types: &'static [ParameterType]) -> Findings {
+    let address = types.as_ptr().addr();
+    if let Some(known) = lock(&KNOWN).get(&address) {
+        return known.clone();
+    }
+    let findings: Findings = types.iter().map(|ty| ty.can_hold_stream()).collect();
+    lock(&KNOWN).insert(address, findings.clone());
+    findings
+}
+
+#[inline]
+fn slot_of(address: usize) -> &'static AtomicUsize {
+    &WITHOUT_STREAM[address % WITHOUT_STREAM.len()]
 }

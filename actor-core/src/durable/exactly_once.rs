@@ -253,15 +253,20 @@ async fn repeat_untyped<S: ActorSystem>(
     repeated: &mut dyn Repeatable<S>,
     method: &'static MethodFacts,
     callee: Callee<'_, S>,
-    options: CallOptions,
+    mut options: CallOptions,
     by: Option<Repeat>,
 ) -> Result<(), S::Error> {
     let Callee { system, id, .. } = callee;
     let info = method.info();
     check_encodable(info, "`exactly_once` encodes the arguments to repeat the call")?;
     let header = match callee.local() {
-        Some(actor) => options.open_local(actor, method)?,
-        None => options.open_encoded(system, method)?,
+        Some(actor) => options.open_local(actor, info, method.parameters)?,
+        None => {
+            if method.parameters.can_hold_stream(info) {
+                options.allow_for_stream(system.settings());
+            }
+            options.open(system)?
+        }
     };
     let mut deadline = header.end();
     let given = by.map(|by| given_id(by, callee, info, repeated)).transpose()?;

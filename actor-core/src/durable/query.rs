@@ -13,7 +13,6 @@ use crate::{
         frame::{MethodFrame, within},
         local_only::check_encodable,
         record,
-        stream_arguments::takes_stream,
         trace::TRACE_STATE,
     },
     system::{
@@ -173,7 +172,8 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
     pub fn has_streams(&self) -> bool {
         let method = TypedCall::<M, A>::FACTS;
         let context = DecodeContext::new(self.system().clone());
-        takes_stream(method, self.system()) || Signature::of(self.method(), method.types, &context).returns_stream
+        method.parameters.can_hold_stream(self.method())
+            || Signature::of(self.method(), method.types, &context).returns_stream
     }
 
     /// Returns the time that the caller has for the first result.

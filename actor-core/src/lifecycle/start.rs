@@ -15,8 +15,8 @@ use super::construct::{Construction, for_caller};
 use crate::{
     ActorRef, ActorSystem, Arguments, BoxFuture, CallError, Callable, CodecError, Constructor, DecodeContext,
     DecoderOf, DistributedActor, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never, RemoteCall, Reply,
-    Started, SystemError,
-    call::{CallOptions, header::Header},
+    RequirementOf, Started, SystemError,
+    call::{CallOptions, header::Header, stream_arguments::Parameters},
     system::constructor::constructor_types,
 };
 
@@ -54,6 +54,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
         let args = Mutex::new(args);
         let recipe = Arc::new(Recipe::<A, E, _> {
             info: M::INFO,
+            parameters: const { Parameters::of::<RequirementOf<A>, M::Args>() },
             types: constructor_types::<A, M>(),
             decode_id: M::Answer::decode_value,
             decode_error: M::Answer::decode_error,
@@ -88,8 +89,8 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
 
     /// Limits how long each start may take, at most 1 h.
     ///
-    /// Without it, the system's default for calls applies (10 s). A start that a method asks for never gets more time
-    /// than that method has left.
+    /// Without it, the system's default for calls applies (10 s), or 1 h if the constructor takes a stream. A start that
+    /// a method asks for never gets more time than that method has left.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
         self
@@ -123,6 +124,9 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     pub fn open(&self, system: &A::System) -> Result<RemoteCall, SystemError> {
         let mut options = CallOptions::default();
         options.timeout = self.timeout;
+        if self.recipe.parameters.can_hold_stream(self.recipe.info) {
+            options.allow_for_stream(system.settings());
+        }
         Ok(RemoteCall::of(options.open(system)?, Some(self.recipe.types)))
     }
 
@@ -205,6 +209,7 @@ impl<A: DistributedActor, E> Debug for Spawn<A, E> {
 /// A constructor with its arguments.
 struct Recipe<A: DistributedActor, E, R: ?Sized = Record<A>> {
     info: &'static MethodInfo,
+    parameters: Parameters,
     types: MethodTypes,
     decode_id: fn(&mut Bytes, &DecodeContext) -> Result<IdOf<A>, CodecError>,
     decode_error: fn(&mut Bytes, &DecodeContext) -> Result<E, CodecError>,

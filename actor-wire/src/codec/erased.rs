@@ -16,7 +16,7 @@ use super::{
     source_deserializer::SourceDeserializer,
 };
 
-type UseSlot<'a> = &'a mut dyn FnMut(&mut dyn Slot);
+pub(super) type UseSlot<'a> = &'a mut dyn FnMut(&mut dyn Slot);
 
 /// A type that meets the requirement `Postcard`.
 #[derive(Clone, Copy)]
@@ -40,7 +40,7 @@ impl UserType {
     }
 }
 
-fn with_slot<T: Serialize + DeserializeOwned>(use_slot: UseSlot<'_>) {
+pub(super) fn with_slot<T: Serialize + DeserializeOwned>(use_slot: UseSlot<'_>) {
     use_slot(&mut None::<T>);
 }
 

@@ -33,7 +33,7 @@ pub use self::{
     memory::DecodeMemory,
     named::Piece,
     postcard::{DecodeLimits, Postcard},
-    schema::{Described, Follows, Member, MethodSchema, MethodTypes, Mismatch, Results, Schema, Shape},
+    schema::{Described, Follows, Member, MethodSchema, MethodTypes, Mismatch, ParameterType, Results, Schema, Shape},
     substitute::Reads,
     trial::Trial,
 };
@@ -51,6 +51,9 @@ pub use self::{
     note = "to send a type of your own with `Postcard`, derive `serde::Serialize` and `serde::Deserialize` on it, and on what it holds"
 )]
 pub trait Codec<T> {
+    #[doc(hidden)]
+    const __PARAMETER: ParameterType = ParameterType::OPAQUE;
+
     /// Appends `value` to `out`.
     ///
     /// # Errors

@@ -55,6 +55,12 @@ impl InvocationEncoder for NodeEncoder {
 
     const CARRIES_STREAMS: bool = true;
 
+    #[inline]
+    fn __has_streams(&self) -> bool {
+        let Some(references) = &self.references else { return false };
+        references.iter().any(|passed| matches!(passed, Passed::Departing(_)))
+    }
+
     fn record_argument<T: 'static>(&mut self, value: &T) -> Result<(), SystemError>
     where
         Postcard: Codec<T>,

@@ -343,6 +343,8 @@ fn empty_slot() -> CodecError {
 
 #[diagnostic::do_not_recommend]
 impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
+    const __PARAMETER: schema::ParameterType = schema::ParameterType::of::<T>();
+
     #[inline]
     fn encode(value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError> {
         Self::encoder().encode(value, out)

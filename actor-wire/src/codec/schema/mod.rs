@@ -16,6 +16,7 @@ mod method;
 mod notes;
 mod read;
 mod shape;
+mod stream_search;
 #[cfg(test)]
 mod tests;
 mod trace;
@@ -25,6 +26,7 @@ pub use self::{
     follows::Follows,
     method::{Described, MethodSchema, MethodTypes, Results},
     shape::{Member, Schema, Shape},
+    stream_search::ParameterType,
 };
 pub(super) use self::{
     follows::FOLLOWS,
