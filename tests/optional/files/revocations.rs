@@ -252,7 +252,7 @@ async fn a_list_behind_a_comment_counts_unless_its_data_is_commented_out() {
 }
 
 #[tokio::test]
-async fn a_list_of_another_key_neither_revokes_nor_lifts_a_hold() {
+async fn a_list_of_another_key_counts_only_for_an_authority_without_its_own() {
     let one = Authority::new("ca");
     let two = Authority::new("ca");
     // Only the signature tells these lists apart.
@@ -260,7 +260,7 @@ async fn a_list_of_another_key_neither_revokes_nor_lifts_a_hold() {
         |list| CertificateRevocationListParams { key_identifier_method: KeyIdMethod::PreSpecified(vec![1]), ..list };
     let first = one.sign(same_id(on_hold(list(2023, 1, &[1]))));
     let trust = Trust::from_pem(format!("{}{first}{}", one.pem, two.pem)).unwrap();
-    assert!(two.revoked_by(trust.clone()).await.is_empty());
+    assert_eq!(two.revoked_by(trust.clone()).await, [1]);
     let trust = trust.with_revocations(two.sign(same_id(list(2024, 2, &[2])))).unwrap();
     assert_eq!(one.revoked_by(trust.clone()).await, [1]);
     assert_eq!(two.revoked_by(trust).await, [2]);
@@ -329,4 +329,25 @@ fn an_unsupported_list_in_a_bundle_is_refused_unless_it_is_empty() {
         let error = beside(list).unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");
     }
+}
+
+#[tokio::test]
+async fn an_intermediate_authority_can_be_revoked_although_it_is_in_the_bundle() {
+    let root = Authority::new("root");
+    let ca = root.intermediate(5);
+    let trust = Trust::from_pem(format!("{}{}", ca.intermediates, root.pem)).unwrap();
+    for (serial, revoked) in [(4, vec![]), (5, vec![1, 2, 3])] {
+        let trust = trust.clone().with_revocations(root.sign(list(2024, 1, &[serial]))).unwrap();
+        assert_eq!(ca.revoked_by(trust).await, revoked);
+    }
+}
+
+#[tokio::test]
+async fn a_list_from_the_future_does_not_make_up_for_an_expired_one() {
+    let ca = Authority::new("ca");
+    let expired = CertificateRevocationListParams { next_update: date_time_ymd(2024, 1, 1), ..list(2023, 1, &[]) };
+    let lists = [ca.sign(expired), ca.sign(list(2099, 2, &[]))];
+    let trust = ca.trust().with_revocations(lists.concat()).unwrap().enforce_revocation_dates();
+    let (_, met) = meet(TlsTransport::new(ca.tls(1, ca.trust())), TlsTransport::new(ca.tls(OWN, trust))).await;
+    assert!(matches!(met, Err(TransportError::Refused(Refusal::StaleRevocations))), "{met:?}");
 }

@@ -84,6 +84,8 @@ impl fmt::Debug for Identity {
 #[derive(Debug, Clone)]
 pub struct Trust {
     pub(crate) roots: Arc<RootCertStore>,
+    /// The certificates of the roots. One of them may have issued and revoked another.
+    pub(crate) authorities: Arc<[CertificateDer<'static>]>,
     pub(crate) revoked: Vec<Arc<RevocationList>>,
     pub(crate) enforces_dates: bool,
 }
@@ -98,8 +100,9 @@ impl Trust {
     /// If there is none, or one cannot be read.
     pub fn from_pem(authorities: impl AsRef<[u8]>) -> Result<Self, CertificateError> {
         let mut roots = RootCertStore::empty();
-        for authority in certificates(authorities.as_ref())? {
-            roots.add(authority).map_err(|error| CertificateError::Unusable(error.to_string()))?;
+        let certificates = certificates(authorities.as_ref())?;
+        for authority in &certificates {
+            roots.add(authority.clone()).map_err(|error| CertificateError::Unusable(error.to_string()))?;
         }
         let lists: Vec<Vec<u8>> = match pem::revocation_lists(authorities.as_ref()) {
             Err(PemError::Missing { .. }) => Vec::new(),
@@ -112,7 +115,7 @@ impl Trust {
                 list => revoked.push(Arc::new(list?)),
             }
         }
-        Ok(Self { roots: Arc::new(roots), revoked, enforces_dates: false })
+        Ok(Self { roots: Arc::new(roots), authorities: certificates.into(), revoked, enforces_dates: false })
     }
 
     /// Trusts the authorities in a PEM file. Later changes to the file have no effect: see
@@ -133,7 +136,9 @@ impl Trust {
     /// All lists count, in whichever order or call they are given. A certificate that was only put on hold is accepted again
     /// once a newer list leaves it out.
     ///
-    /// A list does not apply to another key of the same name. But a list that no trusted key has signed may be damaged. The
+    /// If trusted authorities share a name, as during a change of keys, one without a list uses those of the others.
+    ///
+    /// A list that no trusted key has signed may be damaged. The
     /// certificates on it are refused. So are all others of that issuer, unless they name another key than the list
     /// (`authorityKeyIdentifier`), or the issuer has a newer list.
     ///

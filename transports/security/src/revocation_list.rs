@@ -49,10 +49,9 @@ impl RevocationList {
         };
         let parsed = OwnedCertRevocationList::from_der(der).map_err(|error| unsupported(error.to_string()))?;
         let mut list = Self::parse(der, parsed.into()).map_err(|error| unsupported(error.to_string()))?;
-        let named = roots.iter().filter(|root| root.subject.as_ref() == list.parsed.issuer());
-        let keys: Vec<_> = named.filter_map(key_of).collect();
-        list.is_from_root = keys.iter().any(|key| list.is_signed_by(key));
-        if !keys.is_empty() && !list.is_from_root {
+        list.is_from_root = list.is_signed_by_any(roots);
+        let names_root = roots.iter().any(|root| root.subject.as_ref() == list.parsed.issuer());
+        if names_root && !list.is_from_root {
             tracing::warn!(
                 "a revocation list is damaged, or is signed by another key than the authority of its name; \
                  peers may be refused until it is replaced"
@@ -86,6 +85,11 @@ impl RevocationList {
         })
     }
 
+    pub(crate) fn is_signed_by_any(&self, roots: &[TrustAnchor<'_>]) -> bool {
+        let named = roots.iter().filter(|root| root.subject.as_ref() == self.parsed.issuer());
+        named.filter_map(key_of).any(|key| self.is_signed_by(&key))
+    }
+
     pub(crate) fn is_signed_by(&self, key: &Key) -> bool {
         if let Some(signer) = self.signer.get() {
             return signer == key;
@@ -113,7 +117,11 @@ impl RevocationList {
         let part = self.parsed.issuing_distribution_point();
         let covers_it = part.is_none() || part == other.parsed.issuing_distribution_point();
         let is_later = self.edition() > other.edition() && self.order() >= other.order();
-        covers_it && is_later && self.issued.as_secs() <= now.as_secs()
+        covers_it && is_later && self.is_in_force(now)
+    }
+
+    pub(crate) fn is_in_force(&self, now: UnixTime) -> bool {
+        self.issued.as_secs() <= now.as_secs()
     }
 
     /// Compares by date, and then by number.

@@ -47,17 +47,49 @@ pub(crate) fn check(
 
 fn check_path(trust: &Trust, path: &VerifiedPath<'_>, usage: KeyUsage, now: UnixTime) -> Result<(), Error> {
     let mut issuer_key = key_of(path.anchor()).ok_or(Error::BadDer)?;
+    check_anchor(trust, &issuer_key, now)?;
     let mut applied = Vec::new();
     let peer: &Cert<'_> = path.end_entity();
     for certificate in path.intermediate_certificates().rev().chain(once(peer)) {
-        let lists = trust.revoked.iter().map(|list| &**list);
-        let named = lists.filter(|list| list.parsed.issuer() == certificate.issuer());
+        let named = lists_for(trust, certificate);
         let (own, others): (Vec<_>, Vec<_>) = named.partition(|list| list.is_signed_by(&issuer_key));
         check_certificate(certificate, &own, &others, now)?;
+        // An authority that has changed its key may list the certificates of its old key under the new one.
+        if own.is_empty() {
+            check_with_roots(trust, certificate, now)?;
+        }
         applied.extend(own);
         issuer_key = certificate.subject_public_key_info();
     }
     if trust.enforces_dates { check_dates(path, applied, usage, now) } else { Ok(()) }
+}
+
+/// Checks the authority with this key, and those above it. A path ends at any trusted authority, even an intermediate one.
+fn check_anchor(trust: &Trust, key: &[u8], now: UnixTime) -> Result<(), Error> {
+    let mut unchecked: Vec<_> = trust.authorities.iter().filter_map(|der| EndEntityCert::try_from(der).ok()).collect();
+    let mut next = unchecked.iter().position(|authority| authority.subject_public_key_info().as_ref() == key);
+    while let Some(place) = next {
+        let authority = unchecked.remove(place);
+        if authority.issuer() == authority.subject() {
+            break;
+        }
+        check_with_roots(trust, &authority, now)?;
+        next = unchecked.iter().position(|above| above.subject() == authority.issuer());
+    }
+    Ok(())
+}
+
+/// Checks a certificate against the lists of all trusted authorities that have its issuer's name.
+fn check_with_roots(trust: &Trust, certificate: &Cert<'_>, now: UnixTime) -> Result<(), Error> {
+    let lists: Vec<_> =
+        lists_for(trust, certificate).filter(|list| list.is_signed_by_any(&trust.roots.roots)).collect();
+    check_certificate(certificate, &lists, &[], now)
+}
+
+/// Returns the lists that have the name of the certificate's issuer.
+fn lists_for<'a>(trust: &'a Trust, certificate: &Cert<'_>) -> impl Iterator<Item = &'a RevocationList> {
+    let lists = trust.revoked.iter().map(|list| &**list);
+    lists.filter(|list| list.parsed.issuer() == certificate.issuer())
 }
 
 /// The certificate's issuer has signed the lists in `own`. The `others` only have its name.
@@ -93,7 +125,7 @@ fn check_dates(
     usage: KeyUsage,
     now: UnixTime,
 ) -> Result<(), Error> {
-    lists.sort_by_key(|list| Reverse(list.edition()));
+    lists.sort_by_key(|list| Reverse((list.is_in_force(now), list.edition())));
     let lists: Vec<_> = lists.iter().map(|list| &list.parsed).collect();
     let Ok(options) = RevocationOptionsBuilder::new(&lists) else { return Ok(()) };
     let options = options.with_status_policy(UnknownStatusPolicy::Allow);
