@@ -63,6 +63,16 @@ impl<'de> Deserialize<'de> for Handle {
     }
 }
 
+/// Refuses to be read before it shows its content.
+#[derive(Serialize)]
+struct Versioned<T>(T);
+
+impl<'de, T> Deserialize<'de> for Versioned<T> {
+    fn deserialize<D: Deserializer<'de>>(_: D) -> Result<Self, D::Error> {
+        Err(serde::de::Error::custom("unknown version"))
+    }
+}
+
 fn seconds_until(deadline: Option<std::time::Instant>) -> u64 {
     (deadline.unwrap() - now()).as_secs_f64().round() as u64
 }
@@ -106,6 +116,11 @@ impl Studio {
 
     #[distributed]
     fn tagged(&mut self, _body: StreamingBody, #[ctx] ctx: &Context<Self>) -> u64 {
+        seconds_until(ctx.deadline())
+    }
+
+    #[distributed]
+    fn versioned(&mut self, _body: Versioned<Streaming<u8>>, #[ctx] ctx: &Context<Self>) -> u64 {
         seconds_until(ctx.deadline())
     }
 
@@ -183,6 +198,7 @@ async fn a_slow_upload_in_a_field_arrives_and_a_name_alone_gives_no_time() {
 async fn without_a_schema_the_spelling_of_a_type_decides() {
     let studio = standalone::spawn(Studio);
     assert_eq!(studio.tagged(StreamingBody::File { parts: no_parts() }).await, Ok(3600));
+    assert_eq!(studio.versioned(Versioned(no_parts())).await, Ok(3600));
     assert_eq!(studio.local(no_parts()).await, Ok(3600));
     assert_eq!(standalone::spawn(Shelf(None)).put(Handle("file".into())).await, Ok(10));
 }
@@ -249,6 +265,7 @@ enum TempFile {
     Unnamed,
     Named(String),
     Part(String, u8),
+    Lenient(#[serde(with = "serde_with::As::<serde_with::DefaultOnError>")] u32),
     Linked { to: Vec<TempFile> },
 }
 

@@ -30,7 +30,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     /// The stream may be anywhere in an argument, such as in a field. A local call encodes nothing, so it does not see a
     /// stream in a tagged enum or a flattened struct, or behind a key or a tuple's element that is no number or `String`.
     /// It then gets the hour only if the parameter's type is written with `Streaming`. That rule also decides for methods
-    /// under `#[local]`, and in programs with `panic = "abort"`.
+    /// under `#[local]`, for constructors, and in programs with `panic = "abort"`.
     ///
     /// A timeout above `Limits::call_deadline_max` (1 h) is shortened to that, and the node warns of it once. The actor's node
     /// shortens it to its own limit, too.

@@ -1,27 +1,27 @@
 //! Searches the structure of a type for a stream, without making a value of it.
 //!
 //! Local calls need this, and a trace would not do for them: it makes up whole values, whose conversions and `Drop` may
-//! have effects. Each run of this search follows one way into the type, and fails at its end.
+//! have effects. Each run of this search follows one way into the type, and unwinds at its end. An error would
+//! not do: a lenient type replaces it with a default value, or tries again.
 
-use std::{any::type_name, collections::HashSet};
+use std::{
+    any::type_name,
+    collections::HashSet,
+    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
+};
 
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{Shape, trace::panic_hook};
-use crate::{
-    catch_panic,
-    codec::{
-        erased::{UseSlot, with_slot},
-        named::Token,
-        postcard::Fault,
-        source::{Entered, Following, Name, Parts, Source, Type, Want},
-    },
+use crate::codec::{
+    erased::{UseSlot, with_slot},
+    named::Token,
+    postcard::Fault,
+    source::{Entered, Following, Name, Parts, Source, Type, Want},
 };
 
 /// The maximum number of ways into one type.
 const RUNS_MAX: usize = 100_000;
-/// Ends a run. No caller sees it.
-const END: Fault = Fault::NotSelfDescribing;
 
 // The search tells only these kinds of places apart.
 const SEARCHED: u32 = 0;
@@ -46,22 +46,23 @@ impl ParameterType {
     /// Returns whether the type has a place for a stream. `None` if none was found, but some parts stay hidden.
     #[must_use]
     pub fn can_hold_stream(self) -> Option<bool> {
-        // A `Deserialize` impl may panic, which must not end a program that never decodes the type.
         if !cfg!(panic = "unwind") {
             return None;
         }
         let with_slot = self.0?;
         let _quiet = panic_hook::quiet("a parameter");
         let mut search = Search::default();
+        let mut has_hidden_parts = false;
         for _ in 0..RUNS_MAX {
-            if catch_panic(|| with_slot(&mut |slot| drop(slot.fill(&mut search)))).is_err() {
-                search.has_hidden_parts = true;
-            }
-            if search.has_found {
-                return Some(true);
+            let ended = catch_unwind(AssertUnwindSafe(|| with_slot(&mut |slot| drop(slot.fill(&mut search)))));
+            match ended.as_ref().err().and_then(|payload| payload.downcast_ref()) {
+                Some(End::Stream) => return Some(true),
+                Some(End::Nothing) => {}
+                // A type that has ended the run by itself has not shown the rest of the way.
+                Some(End::Hidden) | None => has_hidden_parts = true,
             }
             if !search.take_next_way() {
-                return if search.has_hidden_parts { None } else { Some(false) };
+                return if has_hidden_parts { None } else { Some(false) };
             }
         }
         None
@@ -76,8 +77,18 @@ struct Search {
     depth: usize,
     /// The types that were entered, each with its name for serde. So a type that contains itself is searched once.
     seen: HashSet<(&'static str, &'static str)>,
-    has_found: bool,
-    has_hidden_parts: bool,
+}
+
+/// What a run finds at the end of its way.
+enum End {
+    Stream,
+    Nothing,
+    Hidden,
+}
+
+/// Ends the run. This does not call the panic hook.
+fn end(found: End) -> ! {
+    resume_unwind(Box::new(found))
 }
 
 /// A value with `count` parts, and the part that is searched.
@@ -88,17 +99,17 @@ struct Fork {
 
 impl Search {
     /// Returns which part of a value this run searches. Ends the run if there is nothing new in the value.
-    fn choose(&mut self, at: u32, parts: &Parts<'_>, count: usize) -> Result<usize, Fault> {
+    fn choose(&mut self, at: u32, parts: &Parts<'_>, count: usize) -> usize {
         if self.depth == self.way.len() {
             let is_new = at == IN_VARIANT || self.seen.insert((parts.ty.name, parts.name));
             if !is_new || count == 0 {
-                return Err(END);
+                end(End::Nothing);
             }
             self.way.push(Fork { part: 0, count });
         }
         let part = self.way[self.depth].part;
         self.depth += 1;
-        Ok(part)
+        part
     }
 
     /// Prepares the next run. Returns `false` if all ways were taken.
@@ -111,11 +122,6 @@ impl Search {
             }
         }
         false
-    }
-
-    fn end_at_hidden_part(&mut self) -> Fault {
-        self.has_hidden_parts = true;
-        END
     }
 }
 
@@ -131,25 +137,25 @@ impl<'de> Source<'de> for Search {
 
     fn scalar(&mut self, at: u32, want: Want) -> Result<Token<'de>, Fault> {
         match want {
-            Want::Simple(_) if at != SKIPPED => Err(END),
+            Want::Simple(_) if at != SKIPPED => end(End::Nothing),
             Want::Simple(Shape::String) => Ok(Token::Text("")),
             Want::Simple(Shape::Bool) => Ok(Token::Bool(false)),
             Want::Simple(_) => Ok(Token::U8(0)),
-            _ => Err(self.end_at_hidden_part()),
+            _ => end(End::Hidden),
         }
     }
 
     fn open(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
         let (token, count) = match parts.want {
-            Want::Any | Want::Ignored | Want::Identifier | Want::Simple(_) => return Err(self.end_at_hidden_part()),
-            Want::Bytes => return Err(END),
+            Want::Any | Want::Ignored | Want::Identifier | Want::Simple(_) => end(End::Hidden),
+            Want::Bytes => end(End::Nothing),
             Want::Option | Want::Newtype => (Token::Some, 1),
             Want::List => (Token::List, 1),
             Want::Map => (Token::Map, 2),
             Want::Tuple | Want::TupleStruct => (Token::List, parts.length),
             Want::Struct | Want::StructVariant | Want::Enum => (Token::Map, parts.members.len()),
         };
-        parts.value = self.choose(at, parts, count)? as u32;
+        parts.value = self.choose(at, parts, count) as u32;
         parts.inner = Entered::at(SEARCHED);
         Ok(token)
     }
@@ -161,28 +167,25 @@ impl<'de> Source<'de> for Search {
     fn element(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Option<Entered>, Fault> {
         let position = parts.position as u32;
         parts.position += 1;
-        if position > parts.value {
-            // The type has ignored the end of the run.
-            Ok(None)
-        } else if position == parts.value {
+        if position == parts.value {
             Ok(Some(Entered::at(SEARCHED)))
-        } else if is_primitive(ty) {
+        } else if position < parts.value && is_primitive(ty) {
             Ok(Some(Entered::at(SKIPPED)))
         } else {
-            Err(self.end_at_hidden_part())
+            end(End::Hidden)
         }
     }
 
     fn field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault> {
         if parts.is_over {
-            return Err(END);
+            end(End::Hidden);
         }
         parts.is_over = true;
         self.variant(parts).map(Some)
     }
 
     fn variant(&mut self, parts: &mut Parts<'de>) -> Result<Name<'de>, Fault> {
-        let name = parts.members.get(parts.value as usize).ok_or(END)?;
+        let Some(name) = parts.members.get(parts.value as usize) else { end(End::Hidden) };
         Ok(Name::Text(name))
     }
 
@@ -195,12 +198,11 @@ impl<'de> Source<'de> for Search {
     }
 
     fn no_content(&mut self, _: &mut Parts<'de>) -> Result<(), Fault> {
-        Err(END)
+        end(End::Nothing)
     }
 
     fn follows(&mut self, _: u32, _: Type) -> Result<Following, Fault> {
-        self.has_found = true;
-        Err(END)
+        end(End::Stream)
     }
 
     fn is_readable(&self) -> bool {
