@@ -65,7 +65,7 @@ fn the_documentation_lists_every_operation_that_needs_permission() {
     let code = sources(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../actor-transport/src"));
     let mut in_code = operations(&code, "Permission::new(\"");
     let security = include_str!("../../../SECURITY.md");
-    for free in ["holds", "release"] {
+    for free in ["holds", "release", "release_earlier"] {
         assert!(in_code.remove(free) && security.contains(&format!("`{free}`")), "{free}");
     }
     assert!(in_code.remove("diagnose") && security.contains("`diagnose` needs the permission of `snapshot`"));
