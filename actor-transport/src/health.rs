@@ -48,6 +48,8 @@ pub enum ProblemKind {
     UnclaimedStates,
     /// Reminders of entities are due, and their type has no method under `#[on_reminder]`.
     UnhandledReminder,
+    /// An actor or a connection has more calls than it can finish in time.
+    Overloaded,
 }
 
 impl Problem {
@@ -78,6 +80,7 @@ impl ProblemKind {
         Self::FailingPost,
         Self::MemberUnreachable,
         Self::MemberDead,
+        Self::Overloaded,
         Self::Other,
     ];
 
@@ -107,6 +110,7 @@ impl ProblemKind {
             Self::FailingPost => ("failing_post", "a post keeps failing"),
             Self::MemberUnreachable => ("member_unreachable", "a member cannot be reached"),
             Self::MemberDead => ("member_dead", "a member is dead"),
+            Self::Overloaded => ("overloaded", "the node is overloaded"),
             Self::Other => ("other", "the node has a problem"),
         }
     }
