@@ -7,7 +7,7 @@
 //! | topic | items |
 //! |---|---|
 //! | the system and its ids | [`ActorSystem`], [`ActorIdentity`], [`Settings`], [`Statistics`] |
-//! | spawning and ending actors | [`spawn`], [`spawn_with`], [`try_spawn_with`], [`spawn_cloned`], [`spawn_pool`], [`reserve`], [`shutdown`] |
+//! | spawning and ending actors | [`spawn`], [`spawn_with`], [`try_spawn_with`], [`spawn_cloned`], [`spawn_cloned_with`], [`spawn_pool`], [`spawn_pool_with`], [`reserve`], [`shutdown`] |
 //! | local actors | [`Local`], [`AnyLocal`], [`WeakLocal`], [`WeakAnyLocal`] |
 //! | sending a call | [`InvocationEncoder`], [`RemoteCall`], [`CallHeader`] |
 //! | receiving a call | [`InvocationDecoder`], [`execute_distributed_target`], [`ResultHandler`], [`encode_result`], [`Permit`] |
@@ -36,7 +36,7 @@ pub use actor_core::{
     Overflowed, Pace, Parameter, Peer, Permit, Postcard, Protocol, ProtocolContext, Proxy, ReminderHandler, RemoteCall,
     Reply, RequirementOf, RestartableActor, ResultHandler, Returned, Schema, Segments, Settings, Spawn, SpawnSystem,
     Started, Statistics, Target, TerminationHandler, ThrownOf, TraceParent, Transform, ValueOf, WeakAnyLocal,
-    WeakLocal, encode_result, execute_distributed_target, reserve, shutdown, spawn, spawn_cloned, spawn_pool,
-    spawn_with, try_spawn_with,
+    WeakLocal, encode_result, execute_distributed_target, reserve, shutdown, spawn, spawn_cloned, spawn_cloned_with,
+    spawn_pool, spawn_pool_with, spawn_with, try_spawn_with,
 };
 pub use actor_transport::Foreign;

@@ -60,7 +60,10 @@ pub use self::{
         spawn::{spawn, spawn_with, try_spawn_with},
         start::{Orphan, Spawn, SpawnSystem},
         timers::Timer,
-        worker_pool::{cloning::spawn_cloned, spawn_pool},
+        worker_pool::{
+            cloning::{spawn_cloned, spawn_cloned_with},
+            spawn_pool, spawn_pool_with,
+        },
     },
     scheduler::{dispatcher::Dispatcher, next_task::wake_later, yielding::yield_now},
     statistics::{
@@ -90,9 +93,13 @@ pub use self::{
         peer::PeerProcess,
         start_joins::StartJoins,
     },
-    cell::mailbox::KEPT_LENGTH_MAX,
+    cell::{
+        mailbox::KEPT_LENGTH_MAX,
+        overload::{OverloadedActor, overloaded_actors},
+    },
     lifecycle::{
         draining::await_ready_work,
+        options::options_of_child,
         shutdown::{Shutdown, ShutdownSteps, await_stopped},
         worker_pool::WorkerFactory,
     },

@@ -133,6 +133,14 @@ pub struct Limits {
     /// Maximum number of messages in an actor's mailbox, and of methods of a reentrant actor that interleave.
     /// Default: 1,024.
     pub mailbox_length_max: u32,
+    /// Maximum time for which a call waits for its turn at an actor of this node. It then fails with `Overloaded`, and has not
+    /// run. Default: unlimited.
+    ///
+    /// Without this limit, an overloaded actor refuses calls after half of their time. Set it for faster replies under overload, or
+    /// if callers leave long before their deadlines. It also refuses the end of a long batch, and calls that wait for an actor's start.
+    ///
+    /// It does not apply to one-way messages, posts, `urgent` calls, and calls that `when` has set aside.
+    pub queue_time_max: Duration,
     /// Maximum number of links of one actor, including those that other actors have made. Default: 65,536.
     pub links_per_actor_max: u32,
     /// Deadline of calls that set none. Default: 10 s.
@@ -338,6 +346,7 @@ impl Limits {
             ("backoff_min", self.backoff_min),
             ("call_deadline", self.call_deadline),
             ("hook_time_max", self.hook_time_max),
+            ("queue_time_max", self.queue_time_max),
             ("ping_interval", self.ping_interval),
             ("write_stall_max", self.write_stall_max),
             ("message_stall_max", self.message_stall_max),
@@ -394,6 +403,7 @@ impl Default for Limits {
             system_messages_max: 4096,
             system_messages_per_peer_max: 256,
             mailbox_length_max: 1024,
+            queue_time_max: actor_wire::FOR_EVER,
             links_per_actor_max: 65_536,
             call_deadline: Duration::from_secs(10),
             call_deadline_max: Duration::from_secs(60 * 60),

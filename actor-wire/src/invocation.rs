@@ -141,6 +141,9 @@ pub trait ResultHandler: Send + 'static {
     fn on_begin() {}
 
     /// Returns `true` for a one-way message. If its actor has moved, it is forwarded instead of failing.
+    ///
+    /// An overloaded actor refuses calls that have waited too long. Unless this returns `true`, it takes a message that has a
+    /// deadline for such a call.
     fn is_one_way(&self) -> bool {
         false
     }

@@ -23,6 +23,11 @@ pub(crate) struct CallParts {
     pub(crate) cancel: Option<CancelToken>,
     /// `true` if the caller is a task of this process.
     pub(crate) is_local: bool,
+    /// `true` if the call is refused when it has waited too long: see `cell/overload/`. That holds for calls with a waiting caller,
+    /// except for urgent ones, posts, and those that were set aside for their condition.
+    pub(crate) may_be_shed: bool,
+    /// `true` if the actor limits its concurrency, and one of its running calls waits for this one, which so needs no place.
+    pub(crate) is_nested: bool,
     /// The caller's span.
     pub(crate) span: Option<Box<tracing::Span>>,
     /// Set for a call that is to take effect once.

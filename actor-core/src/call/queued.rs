@@ -73,7 +73,18 @@ impl<S: ActorSystem> PendingReply<S> {
         let cancel = cancel_token(actor, &header, method, delegates);
         let reply =
             Self { cell: cell.clone(), deadline: header.deadline, timeout: header.timeout, cancel: cancel.clone() };
-        (reply, Box::new(CallParts { answer: Some(cell), header, cancel, is_local: true, ..CallParts::default() }))
+        let may_be_shed = !method.is_urgent();
+        (
+            reply,
+            Box::new(CallParts {
+                answer: Some(cell),
+                header,
+                cancel,
+                is_local: true,
+                may_be_shed,
+                ..CallParts::default()
+            }),
+        )
     }
 
     /// Returns where the result of a job goes that waits for its turn.

@@ -232,7 +232,7 @@ impl<S: ActorSystem> ActorCell<S> {
             // Jobs that were set aside go first, because the last job may have made their condition true.
             if has_conditions
                 && state.first.is_none()
-                && let Some(job) = self.take_ready(&mut state)
+                && let Some(job) = self.take_ready(&mut state, &|_| true)
             {
                 state.first = Some(job);
                 return Continue(state);
@@ -484,19 +484,24 @@ impl<S: ActorSystem> ActorCell<S> {
         turn.over()
     }
 
-    /// Returns a job that was set aside and whose condition holds now.
+    /// Returns a job that was set aside, `fits`, and whose condition holds now.
     #[inline(never)]
-    pub(crate) fn take_ready(&self, state: &mut CellState<S>) -> Option<Envelope<S>> {
-        let mut is_ready = |job: &Envelope<S>| !self.mailbox.is_stopping() && self.is_ready(state, job);
-        self.mailbox.take_aside(&mut is_ready).or_else(|| self.owner()?.take_ready(&mut is_ready))
+    pub(crate) fn take_ready(
+        &self,
+        state: &mut CellState<S>,
+        fits: &dyn Fn(&Envelope<S>) -> bool,
+    ) -> Option<Envelope<S>> {
+        let mut is_ready = |job: &Envelope<S>| !self.mailbox.is_stopping() && fits(job) && self.is_ready(state, job);
+        self.mailbox.take_aside(|job| is_ready(job)).or_else(|| self.owner()?.take_ready(&mut is_ready))
     }
 
     /// Returns the job if it can run. Otherwise sets it aside until the condition of its method holds.
     #[inline(never)]
-    pub(crate) fn unless_set_aside(&self, state: &mut CellState<S>, job: Envelope<S>) -> Option<Envelope<S>> {
+    pub(crate) fn unless_set_aside(&self, state: &mut CellState<S>, mut job: Envelope<S>) -> Option<Envelope<S>> {
         if self.is_ready(state, &job) {
             return Some(job);
         }
+        job.waits_for_condition();
         self.set_aside(job);
         None
     }
@@ -509,7 +514,11 @@ impl<S: ActorSystem> ActorCell<S> {
             let mut is_over = false;
             let job = self.mailbox.take_aside(|job| {
                 is_over = job.is_over(now);
-                is_over || is_ready(job)
+                let is_taken = is_over || is_ready(job);
+                if !is_taken {
+                    job.waits_for_condition();
+                }
+                is_taken
             })?;
             match job.deadline_passed() {
                 Some(error) if is_over => self.refuse(job, error),

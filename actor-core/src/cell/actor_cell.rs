@@ -1,6 +1,7 @@
 //! The cell of an actor in this process: its creation and its end.
 
 use std::{
+    num::NonZeroUsize,
     ops::Deref,
     sync::{Arc, OnceLock, Weak, atomic::Ordering::Relaxed},
     time::Duration,
@@ -237,6 +238,12 @@ impl<S: ActorSystem> ActorCell<S> {
     #[inline]
     pub(crate) fn call_timeout(&self) -> Option<Duration> {
         self.rare.as_ref()?.options.call_timeout
+    }
+
+    /// Returns how many calls may run at once, if the actor's options limit that.
+    #[inline]
+    pub(crate) fn concurrency(&self) -> Option<usize> {
+        self.rare.as_ref()?.options.concurrency.map(NonZeroUsize::get)
     }
 
     /// Returns `true` if messages without options are queued as values of the actor's message type, without a boxed

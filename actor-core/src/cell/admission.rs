@@ -319,12 +319,56 @@ impl<S: ActorSystem> ActorCell<S> {
 /// Jobs that wait in the mailbox.
 impl<S: ActorSystem> ActorCell<S> {
     /// Queues `job`, or starts it.
-    pub(crate) fn enqueue(&self, job: Box<Job<S>>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<S> {
+    pub(crate) fn enqueue(&self, job: Box<Job<S>>, mode: EnqueueMode) -> Enqueued<S> {
         if self.mailbox.is_stopping()
             && let Some(error) = self.unexpected_end()
         {
             return Err(Envelope::Job(job).refused(error));
         }
+        // A job that a front hands to its worker has passed these limits already.
+        if (self.limits_waits() || self.concurrency().is_some()) && mode.full != WhenFull::Ignore {
+            return self.enqueue_limited(job, mode);
+        }
+        self.push(job, mode)
+    }
+
+    /// Queues a job for an actor that limits how long calls wait, or how many run at once.
+    #[inline(never)]
+    fn enqueue_limited(&self, mut job: Box<Job<S>>, mode: EnqueueMode) -> Enqueued<S> {
+        let Some(call) = &mut job.head.call else { return self.push(job, mode) };
+        if self.concurrency().is_some()
+            && let Some(parent) = &call.header.parent
+        {
+            if self.owner().is_some_and(|owner| parent.descends_from(|call| owner.runs_on_part(call))) {
+                call.is_nested = true;
+                return self.push_first(job.into());
+            }
+            // The mailbox of a reentrant actor lets such a call skip the queue.
+            call.is_nested = parent.descends_from(|call| self.mailbox.runs(call));
+        }
+        let timed = self.note_arrival(call);
+        let ticket = self.push(job, mode)?;
+        if let Some(timed) = &timed
+            && let Some(Ticket { number, redirected: None, .. }) = &ticket
+        {
+            self.limit_wait(timed, *number);
+        }
+        Ok(ticket)
+    }
+
+    /// Queues a job for which one of the actor's parts waits, ahead of all others.
+    fn push_first(&self, job: Envelope<S>) -> Enqueued<S> {
+        let idle = self.mailbox.push_first(job).map_err(|job| job.refused(self.stopped()))?;
+        if let Some(state) = idle {
+            self.schedule(state, None);
+        } else if let Some(owner) = self.owner() {
+            owner.state_is_needed(self);
+        }
+        Ok(None)
+    }
+
+    #[inline(always)]
+    fn push(&self, job: Box<Job<S>>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<S> {
         // With a method's place and the time limit, the mailbox checks whether the job may run on this task.
         let judged = match job.head.method {
             Some(method) if inline && self.may_run_inline() => {
@@ -386,6 +430,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 if let OverflowAction::DropOldest = action
                     && let Some(oldest) = self.mailbox.evict()
                 {
+                    self.note_overflow(&oldest);
                     self.refuse(oldest, full());
                 }
                 match self.mailbox.push(job, usize::MAX, None, descends) {
@@ -394,6 +439,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 }
             }
             (Some(OverflowAction::DropNewest), job) => {
+                self.note_overflow(&job);
                 self.refuse(job, full());
                 Ok(None)
             }
@@ -406,7 +452,10 @@ impl<S: ActorSystem> ActorCell<S> {
                 let Some(ticket) = other.0.enqueue(job, EnqueueMode::QUEUED)? else { return Ok(None) };
                 Ok(Some(Ticket { redirected: ticket.redirected.or(Some(other)), ..ticket }))
             }
-            (_, job) => Err(job.refused(full())),
+            (_, job) => {
+                self.note_overflow(&job);
+                Err(job.refused(full()))
+            }
         }
     }
 
@@ -436,13 +485,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 Err(job.refused(error))
             }
             // A running method waits for this job, so the actor needs it to finish the work that it has accepted.
-            Pushed::Closed(job) if self.is_call_of_part(&job) => {
-                self.mailbox.push_despite_close(job).map_err(|job| job.refused(self.stopped()))?;
-                if let Some(owner) = self.owner() {
-                    owner.state_is_needed(self);
-                }
-                Ok(None)
-            }
+            Pushed::Closed(job) if self.is_call_of_part(&job) => self.push_first(job),
             Pushed::Closed(job) => Err(job.refused(self.stopped())),
             Pushed::Ended(job) => Err(job.refused(self.gone_for_now())),
         }
@@ -460,11 +503,20 @@ impl<S: ActorSystem> ActorCell<S> {
         match full {
             WhenFull::Ignore => usize::MAX,
             // An overflow policy has to see each job that finds the mailbox full.
-            _ if self.rare.as_ref().is_some_and(|rare| rare.options.overflow.is_some()) => 0,
+            _ if self.rare.as_ref().is_some_and(|rare| rare.options.overflow.is_some()) => self.free_places(),
             WhenFull::Wait => usize::MAX,
+            WhenFull::Fail if self.rare.as_ref().is_some_and(|rare| rare.options.mailbox_length_max.is_some()) => {
+                self.free_places()
+            }
             WhenFull::Fail => 0,
             WhenFull::Exceed => self.system.settings().mailbox_excess_max,
         }
+    }
+
+    /// Returns how many queued jobs do not count towards a short mailbox, because workers are free for them.
+    #[inline(never)]
+    fn free_places(&self) -> usize {
+        self.owner_of_jobs().map_or(0, |owner| owner.free_places(self))
     }
 }
 

@@ -21,7 +21,8 @@ use super::{
     access::{Access, Held, Returning, no_state},
     activity::Runner,
     interleaving::PendingSet,
-    running_job::{Interruption, PendingJob, RunningJob, note_running},
+    pending_job::PendingJob,
+    running_job::{Interruption, RunningJob, note_running},
     task::Rest,
 };
 use crate::{

@@ -25,7 +25,8 @@ use super::{
     ActorCell,
     access::{Returning, no_state},
     begin::pending_alone,
-    running_job::{Interruption, PendingJob, RunningJob},
+    pending_job::PendingJob,
+    running_job::{Interruption, RunningJob},
     spare,
     task::{ActorTask, Rest},
 };

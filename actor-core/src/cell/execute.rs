@@ -196,7 +196,11 @@ fn serve<S: ActorSystem>(
             once.hide_panic_text();
         }
     }
-    let (receiver, parts) = caller.wait_for(header, once);
+    let is_one_way = caller.handler.as_ref().is_some_and(ResultHandler::is_one_way);
+    let is_post = once.as_ref().is_some_and(|once| once.is_post);
+    let may_be_shed = header.deadline.is_some() && !is_one_way && !is_post && !info.is_urgent();
+    let (receiver, mut parts) = caller.wait_for(header, once);
+    parts.may_be_shed = may_be_shed;
     let mode = EnqueueMode { inline: inline && caller.cancel.is_some(), ..EnqueueMode::QUEUED };
     match call.enqueue(cell, receiver, parts, mode) {
         Ok(Some(Ticket { number, redirected, .. })) => {

@@ -18,7 +18,8 @@ use super::{
     access::{Borrowed, LentState, no_state},
     begin::Ran,
     mailbox::NextShared,
-    running_job::{PendingJob, RunningJob},
+    pending_job::PendingJob,
+    running_job::RunningJob,
     task::Rest,
 };
 use crate::{
@@ -31,6 +32,8 @@ use crate::{
 /// The state of a reentrant actor, and the methods that share it.
 pub(super) struct PendingSet<S: ActorSystem> {
     jobs: FutureSet<PendingJob<S>>,
+    /// How many of them take no place under the actor's concurrency.
+    nested: usize,
     lent: Arc<dyn LentState<S>>,
     /// Set if the actor has to end.
     end: Option<JobEnd>,
@@ -44,7 +47,7 @@ impl<S: ActorSystem> PendingSet<S> {
     pub(super) fn borrow(cell: &ActorCell<S>) -> Option<Box<Self>> {
         let mut set = cell.mailbox.borrow_pending()?.downcast::<Self>().ok()?;
         note_use(&mut set.thread);
-        if set.end.is_none() && set.jobs.len() < cell.mailbox.room() {
+        if set.end.is_none() && set.places_taken() < cell.concurrency().unwrap_or(cell.mailbox.room()) {
             return Some(set);
         }
         cell.mailbox.leave_pending(set);
@@ -71,6 +74,9 @@ impl<S: ActorSystem> PendingSet<S> {
 
     /// Adds a pending job to the set, and wakes the activity to poll it. `None` only wakes it, so that it finds `end`.
     pub(super) fn add(&mut self, job: Option<PendingJob<S>>) {
+        if job.as_ref().is_some_and(|pending| pending.job.is_nested()) {
+            self.nested += 1;
+        }
         wake_actor(self.jobs.add_woken(job));
     }
 
@@ -104,6 +110,9 @@ impl<S: ActorSystem> PendingSet<S> {
                     continue;
                 };
                 self.jobs.settle(place, None);
+                if job.job.is_nested() {
+                    self.nested -= 1;
+                }
                 if let end @ (JobEnd::Panicked | JobEnd::StoppedNow) = job.job.end(cell, ran) {
                     self.end = Some(end);
                     return;
@@ -113,7 +122,7 @@ impl<S: ActorSystem> PendingSet<S> {
             if begun == jobs_max {
                 return waker.wake_by_ref();
             }
-            match cell.mailbox.next_shared(self.jobs.len(), waker) {
+            match cell.mailbox.next_shared(self.places_taken(), waker) {
                 NextShared::Job(job) => self.begin(cell, job),
                 NextShared::StopNow => self.end = Some(JobEnd::StoppedNow),
                 NextShared::None if self.jobs.listen(waker) > 0 => return waker.wake_by_ref(),
@@ -121,6 +130,10 @@ impl<S: ActorSystem> PendingSet<S> {
             }
             begun += 1;
         }
+    }
+
+    fn places_taken(&self) -> usize {
+        self.jobs.len() - self.nested
     }
 
     /// Returns `true` if the actor has to end, or no method is pending any more.
@@ -146,8 +159,12 @@ pub(super) fn interleave<S: ActorSystem>(
     jobs_max: usize,
 ) -> Ran<S> {
     let Some(lend) = job.method().and_then(|method| cell.entry(method)?.lend?()) else { no_state() };
-    let mut set = PendingSet { jobs: FutureSet::new(), lent: lend.0(&mut *state.actor), end: None, thread: 0 };
+    let mut set =
+        PendingSet { jobs: FutureSet::new(), nested: 0, lent: lend.0(&mut *state.actor), end: None, thread: 0 };
     cell.mailbox.begin_shared(None);
+    if let Some(concurrency) = cell.concurrency() {
+        cell.mailbox.limit_shared(concurrency);
+    }
     // Cloned before the job begins, because `pause_if_abandoned` expects this reference in its count.
     let cell = cell.clone();
     set.begin(&cell, job);

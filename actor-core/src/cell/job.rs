@@ -82,6 +82,25 @@ impl<S: ActorSystem> Envelope<S> {
         self.call().is_some_and(|call| call.is_local)
     }
 
+    /// Returns `true` if the job is a call that is refused when it has waited too long.
+    pub(super) fn may_be_shed(&self) -> bool {
+        self.call().is_some_and(|call| call.may_be_shed)
+    }
+
+    /// Notes that the job waits for its condition. Its wait then says nothing about the actor's load.
+    pub(super) fn waits_for_condition(&mut self) {
+        if let Self::Job(job) = self
+            && let Some(call) = &mut job.head.call
+        {
+            call.may_be_shed = false;
+        }
+    }
+
+    /// Returns `false` if the job may begin although the actor runs as many calls as its concurrency allows.
+    pub(crate) fn needs_place(&self) -> bool {
+        if let Self::Job(job) = self { job.needs_place() } else { true }
+    }
+
     /// Returns `true` if the caller no longer waits for the call.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
         self.call().is_some_and(|call| {
@@ -317,6 +336,11 @@ impl<S: ActorSystem> Job<S> {
 
     pub(crate) fn purpose(&self) -> Purpose {
         self.head.call.as_ref().map_or(Purpose::Work, |call| call.purpose)
+    }
+
+    /// Returns `true` if the job counts towards its actor's concurrency.
+    pub(crate) fn needs_place(&self) -> bool {
+        self.head.call.as_ref().is_none_or(|call| !call.is_nested && call.purpose != Purpose::Mark)
     }
 
     /// Sets the purpose of a job that is not a method call.

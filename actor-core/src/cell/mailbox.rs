@@ -20,6 +20,7 @@ use std::{
 mod backlog;
 mod batch;
 mod look;
+mod removal;
 mod shared;
 
 use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, find};
@@ -63,6 +64,8 @@ pub(crate) struct Mailbox<S, J> {
     busy: std::sync::atomic::AtomicBool,
     /// `true` if the actor was asked to stop. A hint.
     stopping: std::sync::atomic::AtomicBool,
+    /// `true` if arriving calls have to check whether the actor is still overloaded: see `overload/`.
+    overloaded: std::sync::atomic::AtomicBool,
     /// The lower bits of the hash of the method that began last. A hint for tools.
     latest: std::sync::atomic::AtomicU32,
     /// When that method began, on the coarse clock; 0 once it has ended. A hint for tools.
@@ -120,6 +123,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             attention: AtomicBool::new(false),
             busy: std::sync::atomic::AtomicBool::new(false),
             stopping: std::sync::atomic::AtomicBool::new(false),
+            overloaded: std::sync::atomic::AtomicBool::new(false),
             latest: std::sync::atomic::AtomicU32::new(0),
             began: std::sync::atomic::AtomicU32::new(0),
             running: std::sync::atomic::AtomicU64::new(0),
@@ -239,6 +243,15 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         !std::mem::replace(&mut self.lock().has_refused, true)
     }
 
+    #[inline]
+    pub(crate) fn is_overloaded(&self) -> bool {
+        self.overloaded.load(Relaxed)
+    }
+
+    pub(crate) fn set_overloaded(&self, is_overloaded: bool) {
+        self.overloaded.store(is_overloaded, Relaxed);
+    }
+
     /// Returns `true` if the actor has ended.
     pub(crate) fn has_ended(&self) -> bool {
         self.needs_attention() && self.lock().ended
@@ -316,55 +329,6 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         pushed
     }
 
-    /// Removes the oldest waiting job that may be evicted, to make room.
-    pub(crate) fn evict(&self) -> Option<J> {
-        let mut inner = self.lock();
-        let place = inner.backlog.as_ref()?.queue.iter().position(|waiting| waiting.job.may_be_evicted())?;
-        let queue = &mut inner.backlog.as_mut()?.queue;
-        // Move the job to the front, so that `pop_first` removes it and does the wakes.
-        let oldest = queue.remove(place)?;
-        queue.push_front(oldest);
-        self.pop_first(inner)
-    }
-
-    /// Removes the oldest waiting job.
-    pub(crate) fn displace(&self) -> Option<J> {
-        self.pop_first(self.lock())
-    }
-
-    /// Removes the oldest waiting job if it is `wanted`, which is called under the lock.
-    pub(crate) fn displace_if(&self, wanted: impl FnOnce(&J) -> bool) -> Option<J> {
-        let inner = self.lock();
-        if wanted(&inner.backlog.as_ref()?.queue.front()?.job) { self.pop_first(inner) } else { None }
-    }
-
-    /// Removes all jobs that are `of_kind`, which is called under the lock. Includes those that were set aside.
-    pub(crate) fn remove_all(&self, of_kind: impl Fn(&J) -> bool) -> Vec<J> {
-        let mut inner = self.lock();
-        let Some(backlog) = &mut inner.backlog else { return Vec::new() };
-        let removed = backlog.remove_all(of_kind);
-        let admitted = std::mem::take(&mut backlog.admitted);
-        self.update(&mut inner);
-        drop(inner);
-        // The senders that still have no room will ask again.
-        for sender in admitted.into_values() {
-            sender.wake();
-        }
-        removed
-    }
-
-    /// Removes the first job and releases the lock. Then wakes the sender that has room now, and the activity if the new
-    /// first job may interleave.
-    fn pop_first(&self, mut inner: MutexGuard<'_, MailboxState<J>>) -> Option<J> {
-        let (job, admitted) = inner.pop(self.room())?;
-        self.update(&mut inner);
-        let activity = inner.more_to_share();
-        drop(inner);
-        wake_after_methods(admitted);
-        wake_actor(activity);
-        Some(job)
-    }
-
     /// Waits until the job with this ticket has room. `waker` is woken when it has.
     pub(crate) fn poll_admitted(&self, ticket: u64, waker: &Waker) -> Poll<()> {
         // Dropped after the lock.
@@ -378,35 +342,6 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             }
             _ => Poll::Ready(()),
         }
-    }
-
-    /// Removes a job that still waits for room or for its turn. The jobs behind it move up.
-    pub(crate) fn withdraw(&self, ticket: u64) -> Option<J> {
-        // Dropped after the lock.
-        let _own;
-        let (job, admitted, activity) = {
-            let mut inner = self.lock();
-            let backlog = inner.backlog.as_mut()?;
-            match find(&backlog.queue, ticket) {
-                Ok(index) => {
-                    let waiting = backlog.queue.remove(index)?;
-                    _own = backlog.admitted.remove(&ticket);
-                    let admitted = if index < self.room() { backlog.admit(self.room()) } else { None };
-                    self.update(&mut inner);
-                    let activity = if index == 0 { inner.more_to_share() } else { None };
-                    (waiting.job, admitted, activity)
-                }
-                // Not in the queue. It may be a nested call of a method that interleaves.
-                Err(_) => {
-                    let nested = &mut backlog.sharing.as_mut()?.nested;
-                    let index = find(nested, ticket).ok()?;
-                    (nested.remove(index)?.job, None, None)
-                }
-            }
-        };
-        wake_after_methods(admitted);
-        wake_actor(activity);
-        Some(job)
     }
 
     /// A fast path of [`push`](Self::push), for messages that wait for their turn behind others, or until the idle
@@ -460,16 +395,17 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.update(&mut inner);
     }
 
-    /// Queues a job ahead of all others, although the mailbox is closed, because a running method waits for it.
-    /// Returns the job if the actor has ended.
-    pub(crate) fn push_despite_close(&self, job: J) -> Result<(), J> {
+    /// Queues a job ahead of all others, even if the mailbox is closed or full, because a running method waits for it.
+    ///
+    /// Returns the state if the actor has become idle, so that the caller schedules it. Fails if the actor has ended.
+    pub(crate) fn push_first(&self, job: J) -> Result<Option<S>, J> {
         let mut inner = self.lock();
         if inner.ended {
             return Err(job);
         }
         inner.backlog().queue.push_front(QueuedJob { job, ticket: NO_TICKET });
         self.update(&mut inner);
-        Ok(())
+        Ok(self.state.take())
     }
 
     /// Frees the memory for waiting jobs, if none waits.
@@ -560,10 +496,10 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     }
 
     /// Takes the first job that was set aside and `is_ready` now. Only one thread at a time may call this.
-    pub(crate) fn take_aside(&self, is_ready: impl FnMut(&J) -> bool) -> Option<J> {
+    pub(crate) fn take_aside(&self, is_ready: impl FnMut(&mut J) -> bool) -> Option<J> {
         // Conditions are user code, so they run without the lock.
         let mut aside = std::mem::take(&mut self.lock().backlog.as_mut()?.aside);
-        let job = aside.iter().position(is_ready).and_then(|place| aside.remove(place));
+        let job = aside.iter_mut().position(is_ready).and_then(|place| aside.remove(place));
         if !aside.is_empty() {
             let mut inner = self.lock();
             // Jobs that were set aside meanwhile go behind the older ones.
@@ -629,7 +565,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             inner.ended = true;
             self.set_running(0);
             self.update(&mut inner);
-            inner.backlog.take()
+            inner.take_backlog()
         };
         let Some(backlog) = backlog else { return Vec::new() };
         let Backlog { queue, aside, sharing, admitted, .. } = *backlog;

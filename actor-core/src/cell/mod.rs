@@ -26,7 +26,9 @@ pub(crate) mod local_actor;
 #[cfg(all(test, loom))]
 mod loom_tests;
 pub(crate) mod mailbox;
+pub(crate) mod overload;
 mod panics;
+mod pending_job;
 pub(crate) mod ready;
 mod remains;
 pub(crate) mod running_job;

@@ -1,20 +1,18 @@
-//! A running job: its frame, its caller, and what can end it early.
+//! A running job: its frame, its caller, and what is recorded of it.
 //!
 //! Most running methods have a `RunningJob` on the stack. A `fn` that has proved short runs without one if its call has
 //! nothing to pass on, and is neither timed nor traced: see `RunningJob::is_needed`.
 
 use std::{
-    collections::BTreeSet,
     pin::Pin,
-    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
-    task::{Context as TaskContext, Poll, Waker},
+    task::{Context as TaskContext, Poll},
     time::Duration,
 };
 
-use actor_wire::{Instant, lock, now};
+use actor_wire::{Instant, now};
 use tracing::Span;
 
-use super::{ActorCell, JobEnd, JobHead, input_calls::pause_if_abandoned, mailbox::LongRun};
+use super::{ActorCell, JobEnd, JobHead, input_calls::pause_if_abandoned, mailbox::LongRun, overload::is_late};
 use crate::{
     ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError,
     call::{
@@ -23,14 +21,10 @@ use crate::{
         frame::{MethodFrame, MethodKind, OpensScope, PanicText},
         header::Header,
         parts::{CallParts, Purpose},
-        result_to::Delivering,
         spans::{JobSpans, callee_span, note_failure, span_of_caller},
         trace::spans_are_wanted,
     },
-    scheduler::{
-        estimate::RunMode,
-        next_task::{begin_long_method, note_long_wait},
-    },
+    scheduler::{estimate::RunMode, next_task::note_long_wait},
     statistics::Calling,
 };
 
@@ -39,7 +33,7 @@ use crate::{
 pub(crate) struct RunningJob {
     pub(crate) frame: MethodFrame,
     /// `None` for a plain message, and while a method runs on its caller's task.
-    call: Option<Box<CallParts>>,
+    pub(super) call: Option<Box<CallParts>>,
     /// `None` for most short jobs.
     record: Option<JobRecord>,
     /// Set if the clock was read when the job began, which saves reading it if the job waits.
@@ -56,6 +50,8 @@ struct JobRecord {
     time: JobTime,
     /// `true` once the job has waited for something.
     has_waited: bool,
+    /// `true` if the call had waited for half of its time when it began.
+    began_late: bool,
     /// The job's number among the mailbox's waiting methods, once it is listed there for tools.
     long: Option<u64>,
 }
@@ -121,7 +117,7 @@ impl RunningJob {
         mode != RunMode::Inline || method.is_async() || spans_are_wanted()
     }
 
-    /// Begins a job from the mailbox. Returns `false` if the call has expired or was cancelled.
+    /// Begins a job from the mailbox. Returns `false` if the call has expired, was cancelled, or has waited too long.
     ///
     /// `time` is set if the clock was just read.
     #[inline(never)]
@@ -136,7 +132,8 @@ impl RunningJob {
         if call.as_ref().is_some_and(|call| call.header.deadline.is_some()) {
             self.began = Some(time.unwrap_or_else(now));
         }
-        if let Some(Err(error)) = call.as_deref().map(|call| is_wanted(call, self.began)) {
+        let began_late = call.as_ref().zip(self.began).is_some_and(|(call, now)| is_late(&call.header, now));
+        if let Some(Err(error)) = call.as_deref().map(|call| is_wanted(cell, call, self.began, began_late)) {
             if let Some(error) = error {
                 self.call = call;
                 self.note_failure(&error);
@@ -153,6 +150,9 @@ impl RunningJob {
             self.begin(cell, method, measured);
         }
         if let Some(call) = call {
+            if began_late && call.may_be_shed {
+                self.record.get_or_insert_default().began_late = true;
+            }
             self.follow_caller(cell, call);
         }
         true
@@ -367,7 +367,7 @@ impl RunningJob {
     }
 
     /// Drops the job's future. If the method was cancelled half-way, its locals are dropped now, as if it had returned.
-    fn drop_future(
+    pub(super) fn drop_future(
         &mut self,
         system: &impl ActorSystem,
         actor: Option<&dyn OpensScope>,
@@ -397,6 +397,18 @@ impl RunningJob {
     /// Returns `true` if the job runs a hook. Its panic ends even an actor that goes on after other panics.
     pub(super) fn is_hook(&self) -> bool {
         self.call.as_ref().is_some_and(|call| call.purpose == Purpose::Hook)
+    }
+
+    /// Returns `true` if the job takes no place under its actor's concurrency.
+    #[inline]
+    pub(super) fn is_nested(&self) -> bool {
+        self.call.as_ref().is_some_and(|call| call.is_nested)
+    }
+
+    /// Returns how this run is measured for the estimate of its method, if it is.
+    #[inline]
+    pub(super) fn measured_for_estimate(&self) -> Option<Measured> {
+        self.record.as_ref().filter(|record| !record.has_waited)?.measured
     }
 
     pub(super) fn spans(&self) -> Option<&JobSpans> {
@@ -472,6 +484,11 @@ impl RunningJob {
     #[inline(never)]
     fn took<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
         let Some(record) = self.record.take() else { return };
+        if record.began_late
+            && let Some(call) = &self.call
+        {
+            cell.end_late_call(call);
+        }
         if let Some(number) = record.long {
             cell.mailbox.end_long(number);
         }
@@ -512,160 +529,33 @@ impl RunningJob {
     }
 }
 
-/// A job that was pending at its first poll. If it is dropped before its end, its caller learns that the actor was stopped.
-pub(super) struct PendingJob<S: ActorSystem> {
-    pub(super) cell: Arc<ActorCell<S>>,
-    pub(super) job: RunningJob,
-    /// `None` once the job only has to be [ended](RunningJob::end).
-    future: Option<Delivering<S>>,
-    expiry: Expiry,
-    /// Set if this run is measured for the estimate of its method, so that each of its polls is timed.
-    measured: Option<Measured>,
-}
-
-impl<S: ActorSystem> PendingJob<S> {
-    #[inline]
-    pub(super) fn new(cell: Arc<ActorCell<S>>, job: RunningJob, future: Delivering<S>) -> Self {
-        if job.frame.is_input {
-            cell.input_calls().pending.fetch_add(1, Relaxed);
-        }
-        let measured = match job.frame.method {
-            Some(_) => job.record.as_ref().filter(|record| !record.has_waited).and_then(|record| record.measured),
-            // A hook has no estimate, and so never proves short.
-            None => Some(Measured::Always),
-        };
-        Self { cell, job, future: Some(future), expiry: Expiry::Unset, measured }
-    }
-
-    /// Has `task` woken if the job is interrupted. The method has just had its first poll, with the same waker.
-    #[inline]
-    pub(super) fn wait_on_task(&mut self, task: &Waker) {
-        let cx = &mut TaskContext::from_waker(task);
-        if interruption(&self.cell, &self.job, &mut self.expiry, cx).is_some() {
-            // The next poll finds the same reason, before it polls the method.
-            task.wake_by_ref();
-        }
-        self.job.takes_long(&self.cell);
-    }
-
-    pub(super) fn is_pending(&self) -> bool {
-        self.future.is_some()
-    }
-
-    /// Polls the job, and drops its future when it ends.
-    #[inline]
-    pub(super) fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
-        let polled = match self.measured {
-            Some(measured) => self.poll_measured(measured, cx),
-            None => self.poll_method(cx),
-        };
-        if polled.is_pending() {
-            self.job.takes_long(&self.cell);
-        }
-        polled
-    }
-
-    /// Polls and times the method, so that long work after an await counts in its estimate.
-    #[cold]
-    fn poll_measured(&mut self, measured: Measured, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
-        // Only a method that has not proved short is measured always.
-        let _method = if measured == Measured::Always { Some(begin_long_method()) } else { None };
-        let began = now();
-        let polled = self.poll_method(cx);
-        if let Some(method) = self.job.frame.method {
-            self.cell.measured_after_await(method, now().saturating_duration_since(began));
-        }
-        polled
-    }
-
-    /// Polls the method, and ends it early if it is interrupted. That is checked before the poll only if it may have
-    /// happened: the deadline has a timer, the actor stops, or the call is cancelled.
-    #[inline]
-    fn poll_method(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
-        let Self { cell, job, future, expiry, .. } = self;
-        let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
-        let may_be_cut =
-            expiry.has_timer() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
-        let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| interruption(cell, job, expiry, cx);
-        job.poll(&cell.system, Some(&**cell), future, may_be_cut, cut, cx)
-    }
-
-    /// Ends the job if it is pending. A panic while its locals are dropped is reported, but changes nothing.
-    pub(super) fn abandon(&mut self) {
-        if self.is_pending() {
-            drop(self.job.drop_future(&self.cell.system, Some(&*self.cell), &mut self.future));
-            self.job.end(&self.cell, Err(Interruption::StoppedNow));
-        }
-    }
-}
-
-impl<S: ActorSystem> Drop for PendingJob<S> {
-    fn drop(&mut self) {
-        self.abandon();
-        if self.job.frame.is_input {
-            self.cell.input_calls().pending.fetch_sub(1, Relaxed);
-        }
-    }
-}
-
-/// Returns why a pending job has to end early, if it has to. Otherwise its task is woken when it has to.
-#[inline]
-fn interruption<S: ActorSystem>(
-    cell: &ActorCell<S>,
-    job: &RunningJob,
-    expiry: &mut Expiry,
-    cx: &mut TaskContext<'_>,
-) -> Option<Interruption> {
-    // For methods that interleave, their set checks this once.
-    if job.frame.kind != MethodKind::Shared && cell.mailbox.poll_stop_now(cx.waker()) {
-        return Some(Interruption::StoppedNow);
-    }
-    let call = job.call.as_ref()?;
-    let method = job.frame.method?;
-    let completes = cell.completes_method(method);
-    let completes_by_default = call.is_local || call.cancel.is_none();
-    if completes.unwrap_or(completes_by_default) {
-        return None;
-    }
-    let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
-    // Warn only if the user has not chosen what happens when a caller gives up.
-    if completes.is_none() && method.is_exclusive() && !cell.is_part() {
-        warn_of_cut(&cell.system, method);
-    }
-    Some(interruption)
-}
-
 /// Shows a tool that records the calls between actors which method runs, until the result is dropped.
 #[inline(always)]
 pub(super) fn note_running(system: &impl ActorSystem, method: Option<&'static MethodInfo>) -> Option<Calling> {
     system.statistics()?.note_running(method?)
 }
 
-/// Warns that a `&mut self` method was cancelled half-way, once for each method.
-#[cold]
-fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
-    static WITHOUT_STATISTICS: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());
-    let warned = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.cut_methods);
-    if lock(warned).insert(method.hash()) {
-        tracing::warn!(
-            target: "distributed_actor",
-            "`{}` takes `&mut self`, and was cut short at an await because its caller gave up, so its actor may be half \
-             changed; mark it `#[distributed(complete)]` to let it finish, or `#[distributed(cancellable)]` to allow this",
-            method.name()
-        );
-    }
-}
-
 /// Checks that the call still has to run. The error says why not; it is `None` if the caller has given up.
 #[inline]
-fn is_wanted(call: &CallParts, now: Option<Instant>) -> Result<(), Option<SystemError>> {
-    let is_overdue = call.header.deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now);
+fn is_wanted<S: ActorSystem>(
+    cell: &ActorCell<S>,
+    call: &CallParts,
+    now: Option<Instant>,
+    is_late: bool,
+) -> Result<(), Option<SystemError>> {
+    let is_overdue = is_late && call.header.deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now);
     // A post is sent until it has run. If it expired, it would only lose its place in the queue.
     if is_overdue && !call.once.as_ref().is_some_and(|once| once.is_post) {
         return Err(Some(call.header.deadline_passed(Outcome::NotExecuted)));
     }
     if call.cancel.as_ref().is_some_and(CancelToken::is_cancelled) {
         return Err(Some(SystemError::Cancelled));
+    }
+    if call.may_be_shed
+        && (is_late || cell.system.settings().queue_time_limit().is_some())
+        && let Some(error) = now.and_then(|now| cell.check_wait(call, now))
+    {
+        return Err(Some(error));
     }
     match &call.answer {
         Some(answer) if !answer.begin() => Err(None),

@@ -143,6 +143,16 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         false
     }
 
+    /// Returns the front of the pool or the cloned server whose worker the cell is.
+    fn front(&self) -> Option<Arc<ActorCell<S>>> {
+        None
+    }
+
+    /// Returns how many more jobs a busy front could hand to its workers at once. They only pass through its mailbox.
+    fn free_places(&self, _front: &ActorCell<S>) -> usize {
+        0
+    }
+
     /// Returns the [parts](Self::is_part) that run calls for this actor now.
     fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
         Vec::new()
@@ -178,6 +188,11 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
 
     /// Returns the presence of an entity, which tells whether it runs on this system now. `None` for other actors.
     fn presence(&self) -> Option<&Arc<Presence>> {
+        None
+    }
+
+    /// Returns the key of an entity.
+    fn key(&self) -> Option<Arc<str>> {
         None
     }
 

@@ -164,6 +164,10 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
         Some(&self.presence)
     }
 
+    fn key(&self) -> Option<Arc<str>> {
+        self.storage.key()
+    }
+
     fn guards(&self, method: &MethodInfo) -> bool {
         // A method with the actor's context can set reminders and post calls, which have to be saved.
         method.is_exclusive() || method.uses_context()

@@ -229,7 +229,7 @@ impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
         let mut unstarted = UnstartedActor::<A>::new(&system);
         let mut call = self.call.rest();
         let actor = match self.build(&mut unstarted.context).await? {
-            Ok(actor) => unstarted.spawn(actor, CellOptions::plain(None)),
+            Ok(actor) => unstarted.spawn(actor, CellOptions::plain()),
             Err(error) => return Ok(Err(error)),
         };
         if !A::HAS_ON_START {

@@ -14,7 +14,7 @@ use super::link::{ActorEnd, LinkKind};
 use crate::{
     ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
     call::cancel::CancelOnDrop,
-    cell::{caller_polled::CallerSlot, children::AsChild, input_calls::InputCalls},
+    cell::{caller_polled::CallerSlot, children::AsChild, input_calls::InputCalls, overload::Overload},
     scheduler::delegations::Delegations,
     system::SharedContext,
 };
@@ -37,6 +37,7 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) is_leaving: AtomicBool,
     /// The replies that the actor has delegated, if its system has no pool.
     pub(crate) delegations: OnceLock<Box<Delegations>>,
+    pub(crate) overload: OnceLock<Box<Mutex<Overload>>>,
     link_state: Mutex<LinkState<S>>,
 }
 
@@ -250,6 +251,7 @@ impl<S: ActorSystem> Default for EndListeners<S> {
             as_child: OnceLock::new(),
             awaits_children: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
+            overload: OnceLock::new(),
             delegations: OnceLock::new(),
             link_state,
         }

@@ -1,6 +1,12 @@
 //! Options for spawning one actor.
 
-use std::{any::Any, fmt, num::NonZeroU32, sync::Arc, time::Duration};
+use std::{
+    any::Any,
+    fmt,
+    num::{NonZeroU32, NonZeroUsize},
+    sync::Arc,
+    time::Duration,
+};
 
 use crate::{
     ActorRef, ActorSystem, Callable, MethodInfo,
@@ -10,10 +16,14 @@ use crate::{
 
 /// Options for spawning one actor, beside the settings of its system.
 ///
+/// Pass them to `Node::spawn_with`, `Node::spawn_cloned_with`, `Node::spawn_pool_with`,
+/// [`Context::spawn_with`](crate::Context::spawn_with), or a supervisor's `Child::options`.
+///
 #[doc = include_str!("../examples/options.md")]
 pub struct SpawnOptions<A: ?Sized + Callable> {
     pub(crate) mailbox_length_max: Option<NonZeroU32>,
     pub(crate) overflow: Overflow<A>,
+    pub(crate) concurrency: Option<NonZeroUsize>,
     pub(crate) dispatcher: Option<Dispatcher>,
     pub(crate) is_supervised: bool,
     pub(crate) is_local_only: bool,
@@ -28,6 +38,7 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
         Self {
             mailbox_length_max: None,
             overflow: Overflow::Wait,
+            concurrency: None,
             dispatcher: None,
             is_supervised: false,
             is_local_only: false,
@@ -37,7 +48,7 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
     }
 
     /// Limits how many messages may wait for the actor, at least 1. For a reentrant actor, this also limits how many
-    /// methods interleave.
+    /// methods interleave, unless you set its [`concurrency`](Self::concurrency).
     #[must_use]
     pub fn mailbox(mut self, length_max: u32) -> Self {
         self.mailbox_length_max = NonZeroU32::new(length_max.max(1));
@@ -57,6 +68,29 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
     #[must_use]
     pub fn overflow(mut self, overflow: Overflow<A>) -> Self {
         self.overflow = overflow;
+        self
+    }
+
+    /// Limits how many calls of a cloned server, a reentrant actor or a pool run at once. The others wait in the mailbox.
+    ///
+    /// Set it to what the methods can really do at once, such as the number of database connections or of cores. Calls
+    /// then wait where the actor sees them, so that it can refuse the excess under overload.
+    ///
+    /// One-way messages, timers and `urgent` calls need a place, too. A call for which one of the running calls waits needs
+    /// none, even if it comes through other actors or nodes. A place is free when its method returns, so it does not cover a
+    /// returned stream or a delegated reply.
+    ///
+    /// This is only a limit: any other actor still runs one method at a time.
+    ///
+    /// # Panics
+    /// If `calls_max` is 0.
+    ///
+    #[doc = include_str!("../examples/concurrency.md")]
+    #[must_use]
+    #[track_caller]
+    pub fn concurrency(mut self, calls_max: usize) -> Self {
+        assert!(calls_max > 0, "`concurrency` has to be at least 1");
+        self.concurrency = NonZeroUsize::new(calls_max);
         self
     }
 
@@ -127,6 +161,26 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
         self.is_local_only = true;
         self
     }
+
+    /// Refuses [`supervised`](Self::supervised), for a function whose actor has no supervisor.
+    #[track_caller]
+    pub(super) fn assert_unsupervised(&self) {
+        assert!(!self.is_supervised, "the option `supervised` is only for a `RestartableActor`");
+    }
+}
+
+/// Returns the options of a supervised child. It runs on its supervisor's `dispatcher`, unless its options name one.
+#[doc(hidden)]
+#[must_use]
+pub fn options_of_child<A: Callable>(
+    own: Option<&SpawnOptions<A>>,
+    dispatcher: Option<&Dispatcher>,
+) -> SpawnOptions<A> {
+    let mut options = own.cloned().unwrap_or_default().supervised();
+    if options.dispatcher.is_none() {
+        options.dispatcher = dispatcher.cloned();
+    }
+    options
 }
 
 /// The options of a cell, which does not know its actor's type.
@@ -136,6 +190,7 @@ pub(crate) struct CellOptions<S: ActorSystem> {
     pub(crate) overflow: Option<OverflowPolicy<S>>,
     /// `true` if the policy may remove a job that waits.
     pub(crate) evicts: bool,
+    pub(crate) concurrency: Option<NonZeroUsize>,
     pub(crate) dispatcher: Option<Dispatcher>,
     pub(crate) is_local_only: bool,
     pub(crate) call_timeout: Option<Duration>,
@@ -147,17 +202,23 @@ pub(crate) struct CellOptions<S: ActorSystem> {
 impl<S: ActorSystem> CellOptions<S> {
     /// Returns the options of a cell with the system's default mailbox.
     #[inline]
-    pub(super) fn plain(dispatcher: Option<Dispatcher>) -> Self {
+    pub(super) fn plain() -> Self {
         Self {
             mailbox_length_max: None,
             overflow: None,
             evicts: false,
-            are_rare: dispatcher.is_some(),
-            dispatcher,
+            concurrency: None,
+            are_rare: false,
+            dispatcher: None,
             is_local_only: false,
             call_timeout: None,
             resumes_after_panic: false,
         }
+    }
+
+    /// Returns the options of a worker whose pool has these. The overflow policy is for the pool's own queue.
+    pub(super) fn of_worker(&self) -> Self {
+        Self { overflow: None, evicts: false, dispatcher: self.dispatcher.clone(), ..*self }
     }
 }
 
@@ -166,6 +227,7 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
         let SpawnOptions {
             mailbox_length_max,
             overflow,
+            concurrency,
             dispatcher,
             is_local_only,
             call_timeout,
@@ -183,6 +245,7 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
         };
         let are_rare = overflow.is_some()
             || dispatcher.is_some()
+            || concurrency.is_some()
             || is_local_only
             || call_timeout.is_some()
             || resumes_after_panic;
@@ -190,12 +253,19 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
             mailbox_length_max,
             overflow,
             evicts,
+            concurrency,
             dispatcher,
             is_local_only,
             call_timeout,
             resumes_after_panic,
             are_rare,
         }
+    }
+}
+
+impl<A: ?Sized + Callable> Clone for SpawnOptions<A> {
+    fn clone(&self) -> Self {
+        Self { overflow: self.overflow.copy(), dispatcher: self.dispatcher.clone(), ..*self }
     }
 }
 
@@ -210,6 +280,7 @@ impl<A: ?Sized + Callable> fmt::Debug for SpawnOptions<A> {
         f.debug_struct("SpawnOptions")
             .field("mailbox_length_max", &self.mailbox_length_max)
             .field("overflow", &self.overflow)
+            .field("concurrency", &self.concurrency)
             .field("dispatcher", &self.dispatcher)
             .field("call_timeout", &self.call_timeout)
             .field("resumes_after_panic", &self.resumes_after_panic)
@@ -247,6 +318,18 @@ impl<A: ?Sized + Callable> Overflow<A> {
     /// Returns [`Transform`](Self::Transform) with this function.
     pub fn transform(transform: impl Fn(&mut Overflowed<'_>) -> Self + Send + Sync + 'static) -> Self {
         Self::Transform(Arc::new(transform))
+    }
+
+    fn copy(&self) -> Self {
+        match self {
+            Self::Wait => Self::Wait,
+            Self::Reject => Self::Reject,
+            Self::DropNewest => Self::DropNewest,
+            Self::DropOldest => Self::DropOldest,
+            Self::Redirect(other) => Self::Redirect(other.clone()),
+            Self::Decide(decide) => Self::Decide(decide.clone()),
+            Self::Transform(transform) => Self::Transform(transform.clone()),
+        }
     }
 
     fn action(&self) -> OverflowAction<A::System> {

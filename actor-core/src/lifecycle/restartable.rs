@@ -185,7 +185,7 @@ where
     ) -> Result<Self, FailureOf<A>> {
         let restart_state = Arc::new(RestartState::new(options.is_supervised));
         let gate = StartGate::opened();
-        let cell = factory.spawn_cell(system, options.dispatcher, Some((restart_state.clone(), gate.clone())));
+        let cell = factory.spawn_cell(system, options.into(), Some((restart_state.clone(), gate.clone())));
         let mut this = Self { cell, actor: PhantomData, restart_state, gate: Some(gate) };
         this.until_open().await?;
         Ok(this)
@@ -218,7 +218,7 @@ where
     #[must_use]
     pub fn reserve_pool(system: &A::System, factory: &WorkerFactory<A>, options: SpawnOptions<A>) -> Self {
         let restart_state = Arc::new(RestartState::vacant(options.is_supervised));
-        let cell = factory.vacant_front(system, options.dispatcher, Some(restart_state.clone()));
+        let cell = factory.vacant_front(system, options.into(), Some(restart_state.clone()));
         system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
         Self { cell, actor: PhantomData, restart_state, gate: None }
     }

@@ -19,7 +19,7 @@ use crate::{
 #[must_use = "an actor ends when the last reference to it is dropped"]
 #[rustfmt::skip] // The compiler shows the next line to a caller that passes no system, so the comment has to stay in it.
 pub fn spawn<A: DistributedActor>(system: &A::System, actor: A) -> ActorRef<A> { // Without a node: `standalone::spawn`
-    UnstartedActor::new(system).spawn(actor, CellOptions::plain(None))
+    UnstartedActor::new(system).spawn(actor, CellOptions::plain())
 }
 
 /// Spawns the actor that `init` returns.
@@ -157,7 +157,41 @@ impl<A: ?Sized + Callable> Context<A> {
     ///
     #[doc = include_str!("../examples/child.md")]
     pub fn spawn<B: DistributedActor<System = A::System>>(&self, child: B) -> ActorRef<B> {
-        let child = spawn(&self.system, child);
+        self.adopt(spawn(&self.system, child))
+    }
+
+    /// Spawns a [child actor](Self::spawn) with `options` in place of the system's defaults.
+    ///
+    /// # Panics
+    /// If the options have [`supervised`](SpawnOptions::supervised).
+    ///
+    /// # Examples
+    /// ```
+    /// # use distributed_actor::{ActorRef, Context, Overflow, SpawnOptions, distributed_actor};
+    /// # struct Screen;
+    /// # #[distributed_actor]
+    /// # impl Screen {}
+    /// # struct Game;
+    /// #[distributed_actor]
+    /// impl Game {
+    ///     #[distributed]
+    ///     fn open_screen(&self, #[ctx] ctx: &Context<Self>) -> ActorRef<Screen> {
+    ///         ctx.spawn_with(Screen, SpawnOptions::new().mailbox(1).overflow(Overflow::DropOldest))
+    ///     }
+    /// }
+    /// ```
+    #[track_caller]
+    pub fn spawn_with<B: DistributedActor<System = A::System>>(
+        &self,
+        child: B,
+        options: SpawnOptions<B>,
+    ) -> ActorRef<B> {
+        options.assert_unsupervised();
+        self.adopt(spawn_with(&self.system, options, |_| child))
+    }
+
+    /// Makes a new actor a child of this one.
+    fn adopt<B: DistributedActor<System = A::System>>(&self, child: ActorRef<B>) -> ActorRef<B> {
         // `keep_child` returns `true` for an only child. The cell then gets the list, so that a shutdown finds it.
         if let Some(local) = ActorRef::local(&child)
             && self.shared().keep_child(local.erase())

@@ -207,7 +207,7 @@ fn wake_stranded() -> bool {
 }
 
 /// Lets other threads have the task that tokio would run next on this thread. An empty task takes its place.
-pub(super) fn free_next_task(system: &impl ActorSystem) {
+pub(crate) fn free_next_task(system: &impl ActorSystem) {
     drop(system.execute(Box::pin(async {})));
 }
 

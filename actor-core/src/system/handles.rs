@@ -25,7 +25,7 @@ use crate::{
 /// | get a value that the node or a hook provides | [`get`](Self::get), [`try_get`](Self::try_get) |
 /// | set a timer | [`call_after`](Self::call_after), [`call_every`](Self::call_every), [`after`](Self::after), [`every`](Self::every) |
 /// | take input from a stream or a future | [`attach`](Self::attach), [`pipe`](Self::pipe) |
-/// | spawn a child or a task | [`spawn`](Self::spawn), [`spawn_task`](Self::spawn_task), [`spawn_main`](Self::spawn_main) |
+/// | spawn a child or a task | [`spawn`](Self::spawn), [`spawn_with`](Self::spawn_with), [`spawn_task`](Self::spawn_task), [`spawn_main`](Self::spawn_main) |
 /// | end this actor | [`stop`](Self::stop), [`fail`](Self::fail), [`is_stopping`](Self::is_stopping), [`want_restart`](Self::want_restart) |
 /// | learn of another actor's end | [`monitor`](Self::monitor), [`watch`](Self::watch) |
 /// | end together with another actor | [`link`](Self::link), [`depend_on`](Self::depend_on), [`unlink`](Self::unlink), [`trap`](Self::trap) |

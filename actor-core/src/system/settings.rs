@@ -34,6 +34,8 @@ pub struct Settings {
     /// Such a message never waits for room, because its receiver may be waiting for its sender. Beyond this limit it
     /// fails with `Overloaded`.
     pub mailbox_excess_max: usize,
+    /// Limits how long a call may wait for its turn. It then fails with `Overloaded`. Default: unlimited.
+    pub queue_time_max: Duration,
     /// `true` if the text of a panic is sent to callers on other nodes. Default: `false`.
     pub send_panic_text: bool,
     /// Limits how long a method may take to be run on its caller's task. Default: 10 us.
@@ -81,6 +83,7 @@ impl Settings {
             chain_length_max: 32,
             mailbox_length_max: 1024,
             mailbox_excess_max: 16_777_216,
+            queue_time_max: FOR_EVER,
             send_panic_text: false,
             inline_time_max: Duration::from_micros(10),
             run_on_callers: true,
@@ -109,6 +112,12 @@ impl Settings {
         self.provided.retain(|Provided(earlier)| !earlier.is::<T>());
         self.provided.push(Provided(Arc::new(value)));
         self
+    }
+
+    /// Returns `queue_time_max`, unless it is unlimited.
+    #[inline]
+    pub(crate) fn queue_time_limit(&self) -> Option<Duration> {
+        if self.queue_time_max.as_secs() < FOR_EVER.as_secs() { Some(self.queue_time_max) } else { None }
     }
 
     /// Cuts a call's timeout to `call_timeout_max`, and to `FOR_EVER`.

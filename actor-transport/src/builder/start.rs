@@ -194,6 +194,7 @@ fn within_limits(mut settings: Settings, limits: &Limits) -> Settings {
     settings.call_timeout_max = limits.call_deadline_max;
     settings.chain_length_max = limits.call_chain_length_max;
     settings.mailbox_length_max = limits.mailbox_length_max;
+    settings.queue_time_max = limits.queue_time_max;
     settings.links_max = limits.links_per_actor_max;
     settings.hook_time_max = limits.hook_time_max;
     settings

@@ -162,6 +162,36 @@ impl Node {
         actor_core::spawn_pool(self, workers, factory)
     }
 
+    /// Spawns a [pool](Self::spawn_pool) with `options` in place of the node's defaults.
+    ///
+    /// The mailbox, its overflow policy and the concurrency are those of the whole pool. Workers on one dispatcher take turns.
+    /// With `resume_after_panic`, a worker keeps its state instead of being replaced.
+    ///
+    /// # Panics
+    /// If `workers` is 0, if the options have `supervised`, or if they have `concurrency` and a method has `when`.
+    ///
+    /// # Examples
+    /// ```
+    /// # use distributed_actor::{Node, Overflow, SpawnOptions, distributed_actor};
+    /// # struct Resizer;
+    /// # #[distributed_actor]
+    /// # impl Resizer {}
+    /// # fn example(node: &Node) {
+    /// let options = SpawnOptions::new().mailbox(16).overflow(Overflow::Reject);
+    /// let resizers = node.spawn_pool_with(4, || Resizer, options);
+    /// # }
+    /// ```
+    #[must_use = "a pool ends when the last reference to it is dropped; `retain` keeps it without one"]
+    #[track_caller]
+    pub fn spawn_pool_with<A: DistributedActor<System = Self>>(
+        &self,
+        workers: usize,
+        factory: impl Fn() -> A + Send + Sync + 'static,
+        options: SpawnOptions<A>,
+    ) -> ActorRef<A> {
+        actor_core::spawn_pool_with(self, workers, factory, options)
+    }
+
     /// Spawns a server that runs each call on a clone of its own, as tarpc does.
     ///
     /// Calls run at the same time on all threads of the runtime, and **a panic fails only its own call**. Use the reference
@@ -176,7 +206,7 @@ impl Node {
     /// - **The [`Context`](actor_core::Context)** is that of the whole server. So `ctx.stop()` stops the server, and a task of
     ///   `ctx.spawn_task` outlives its call. A method may call its own server.
     /// - **Limits.** Up to 65,536 calls run at once, of which up to 128 have not reached their first await. Further ones wait in
-    ///   the mailbox, which has the node's length.
+    ///   the mailbox. To keep working under overload, the server needs [a lower limit](Self::spawn_cloned_with).
     /// - **Threads.** Methods may compute or block, and the node adds threads as for a [pool](Self::spawn_pool). If more than 128
     ///   block at once, after an await or in several servers, connections stall. Use a pool for those.
     /// - **`when`.** Conditions are checked on the original, and again after each call. Methods with a condition begin one after
@@ -188,6 +218,23 @@ impl Node {
     #[must_use = "a server ends when the last reference to it is dropped; `retain` keeps it without one"]
     pub fn spawn_cloned<A: DistributedActor<System = Self> + Clone>(&self, server: A) -> ActorRef<A> {
         actor_core::spawn_cloned(self, server)
+    }
+
+    /// Spawns a [cloned server](Self::spawn_cloned) with `options` in place of the node's defaults.
+    ///
+    /// Give a server in production its [`concurrency`](SpawnOptions::concurrency), which has an example. Without it, calls
+    /// hardly ever wait in the mailbox, so neither its length nor `Limits::queue_time_max` limits them.
+    ///
+    /// # Panics
+    /// If the options have a `dispatcher`, or `supervised`.
+    #[must_use = "a server ends when the last reference to it is dropped; `retain` keeps it without one"]
+    #[track_caller]
+    pub fn spawn_cloned_with<A: DistributedActor<System = Self> + Clone>(
+        &self,
+        server: A,
+        options: SpawnOptions<A>,
+    ) -> ActorRef<A> {
+        actor_core::spawn_cloned_with(self, server, options)
     }
 
     /// Returns a reference to an actor that does not exist yet, and the [`Reserved`] that spawns it.

@@ -71,7 +71,7 @@ use crate::{
 /// |---|---|
 /// | start and end the node | [`builder`](Self::builder), [`shutdown`](Self::shutdown), [`close`](Self::close), [`is_running`](Self::is_running), [`closed`](Self::closed) |
 /// | identify it | [`id`](Self::id), [`name`](Self::name), [`address`](Self::address), [`addresses`](Self::addresses) |
-/// | spawn actors | [`spawn`](Self::spawn), [`spawn_with`](Self::spawn_with), [`spawn_cloned`](Self::spawn_cloned), [`spawn_pool`](Self::spawn_pool), [`try_spawn`](Self::try_spawn), [`reserve`](Self::reserve) |
+/// | spawn actors | [`spawn`](Self::spawn), [`spawn_with`](Self::spawn_with), [`spawn_cloned`](Self::spawn_cloned), [`spawn_cloned_with`](Self::spawn_cloned_with), [`spawn_pool`](Self::spawn_pool), [`spawn_pool_with`](Self::spawn_pool_with), [`try_spawn`](Self::try_spawn), [`reserve`](Self::reserve) |
 /// | spawn them on other nodes | [`spawn_on`](Self::spawn_on), [`spawn_where`](Self::spawn_where) |
 /// | keep them alive, or wait for them | [`retain`](Self::retain), [`release`](Self::release), [`all_actors_ended`](Self::all_actors_ended) |
 /// | name them | [`register`](Self::register), [`unregister`](Self::unregister), [`registered_names`](Self::registered_names) |

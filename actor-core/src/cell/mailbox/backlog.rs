@@ -148,6 +148,8 @@ pub(super) struct Sharing<J> {
     /// Jobs that descend from these calls, and so cannot wait for them to end. There is at most one for each waiting
     /// caller, because one-way calls descend from nothing.
     pub(super) nested: VecDeque<QueuedJob<J>>,
+    /// Limits how many interleave, in place of the mailbox's capacity.
+    pub(super) concurrency: Option<usize>,
     /// The pending jobs, while no thread polls them.
     pub(super) pending: Option<Box<dyn Any + Send>>,
     /// Woken when a caller has given them back.
@@ -177,11 +179,16 @@ impl<J: MailboxItem> MailboxState<J> {
         self.backlog.get_or_insert_with(|| Backlog::after(self.tickets.into()))
     }
 
-    /// Takes the backlog if nothing waits in it. Remembers its tickets, so that the next backlog does not repeat them.
+    /// Takes the backlog if nothing waits in it.
     pub(super) fn take_unused_backlog(&mut self) -> Option<Box<Backlog<J>>> {
-        let unused = self.backlog.take_if(|backlog| backlog.is_unused())?;
-        self.tickets = (unused.next_ticket - FIRST_TICKET).max(unused.next_urgent) as u32;
-        Some(unused)
+        if self.backlog.as_ref()?.is_unused() { self.take_backlog() } else { None }
+    }
+
+    /// Takes the backlog. Remembers its tickets, so that the next backlog does not repeat them.
+    pub(super) fn take_backlog(&mut self) -> Option<Box<Backlog<J>>> {
+        let backlog = self.backlog.take()?;
+        self.tickets = (backlog.next_ticket - FIRST_TICKET).max(backlog.next_urgent) as u32;
+        Some(backlog)
     }
 
     pub(super) fn sharing(&mut self) -> Option<&mut Sharing<J>> {
@@ -355,6 +362,6 @@ pub(super) fn find<J>(queue: &VecDeque<QueuedJob<J>>, ticket: u64) -> Result<usi
 
 impl<J> Default for Sharing<J> {
     fn default() -> Self {
-        Self { calls: BTreeSet::new(), nested: VecDeque::new(), pending: None, wants_pending: None }
+        Self { calls: BTreeSet::new(), nested: VecDeque::new(), concurrency: None, pending: None, wants_pending: None }
     }
 }

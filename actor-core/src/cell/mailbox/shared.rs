@@ -28,6 +28,18 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         sharing.calls.extend(call);
     }
 
+    /// Limits the jobs that interleave, until the last of them has ended.
+    pub(crate) fn limit_shared(&self, concurrency: usize) {
+        if let Some(sharing) = self.lock().sharing() {
+            sharing.concurrency = Some(concurrency);
+        }
+    }
+
+    /// Returns `true` if the call with this number runs, alone or beside others.
+    pub(crate) fn runs(&self, call: u64) -> bool {
+        self.running() == call || self.lock().sharing().is_some_and(|sharing| sharing.calls.contains(&call))
+    }
+
     /// Returns `true` if methods interleave, and no job waits to begin.
     pub(crate) fn only_interleaves(&self) -> bool {
         self.lock().backlog.as_ref().is_some_and(|backlog| backlog.sharing.is_some() && backlog.queue.is_empty())
@@ -84,7 +96,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         if let Some(waiting) = inner.next_nested() {
             return NextShared::Job(waiting.job);
         }
-        if pending < self.room()
+        let concurrency = inner.sharing().and_then(|sharing| sharing.concurrency);
+        if pending < concurrency.unwrap_or(self.room())
             && inner.can_share_more()
             && let Some((job, admitted)) = inner.pop(self.room())
         {

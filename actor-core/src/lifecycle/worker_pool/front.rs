@@ -12,18 +12,17 @@ use actor_wire::lock;
 
 use super::workers::{AnyFactory, Workers};
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Dispatcher, ExitReason,
+    ActorSystem, BoxFuture, CallScope, ExitReason,
     call::enqueue::Stop,
     cell::{ActorCell, AnyActor, CellState, JobEnd, PendingMethod, Remains, StateOwner, access::no_state},
-    lifecycle::{restart_state::RestartState, start_gate::StartGate},
+    lifecycle::{options::CellOptions, restart_state::RestartState, start_gate::StartGate},
     system::SharedContext,
 };
 
 /// The owner of a pool's front. It outlives the pool's end, so it holds nothing of the user's.
 pub(super) struct Front<S: ActorSystem> {
     pub(super) has_stop_hook: bool,
-    /// Where the workers run.
-    pub(super) dispatcher: Option<Dispatcher>,
+    pub(super) worker_options: CellOptions<S>,
     /// Set for a supervised pool.
     pub(super) restart_state: Option<Arc<RestartState>>,
     /// The workers of the present state.
@@ -40,7 +39,7 @@ impl<S: ActorSystem> Front<S> {
         before_start: &dyn Fn(),
     ) {
         let Some(this) = cell.owner().and_then(|owner| (owner as &dyn Any).downcast_ref::<Self>()) else { return };
-        let workers = Workers::new(cell, count, factory, this.dispatcher.as_ref(), gate);
+        let workers = Workers::new(cell, count, factory, &this.worker_options, gate);
         *lock(&this.workers) = Arc::downgrade(&workers);
         let state = FrontState { workers: Some(workers.clone()), shared: OnceLock::new() };
         cell.occupy(CellState::new(Box::new(state)), None);
@@ -74,6 +73,20 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
 
     fn belongs_to_pool(&self) -> bool {
         true
+    }
+
+    fn free_places(&self, front: &ActorCell<S>) -> usize {
+        let workers = lock(&self.workers).upgrade();
+        workers.map_or(0, |workers| workers.free_places(front))
+    }
+
+    /// Without a limit of concurrency, a worker's call of its own pool is like any other.
+    fn runs_on_part(&self, call: u64) -> bool {
+        if self.worker_options.concurrency.is_none() {
+            return false;
+        }
+        let workers = lock(&self.workers).upgrade();
+        workers.is_some_and(|workers| workers.cells.iter().any(|worker| worker.mailbox.runs(call)))
     }
 
     fn bounds_mailbox(&self) -> bool {

@@ -28,12 +28,12 @@ use self::{
 };
 use super::{
     hooks::{run_start, unattended},
-    options::CellOptions,
+    options::{CellOptions, SpawnOptions},
     restart_state::RestartState,
     start_gate::StartGate,
 };
 use crate::{
-    ActorRef, ActorSystem, Callable, Context, Dispatcher, DistributedActor, Local, WeakLocal,
+    ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, WeakLocal,
     cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
 };
 
@@ -51,6 +51,29 @@ pub fn spawn_pool<A: DistributedActor>(
     factory: impl Fn() -> A + Send + Sync + 'static,
 ) -> ActorRef<A> {
     WorkerFactory::new(workers, factory).spawn(system)
+}
+
+/// Spawns a [pool](spawn_pool) with `options` in place of the system's defaults.
+///
+/// This is for actor systems of your own. The usual way is `Node::spawn_pool_with`, which describes it.
+///
+/// # Panics
+/// If `workers` is 0, or the pool cannot obey one of the options.
+#[must_use = "a pool ends when the last reference to it is dropped"]
+#[track_caller]
+pub fn spawn_pool_with<A: DistributedActor>(
+    system: &A::System,
+    workers: usize,
+    factory: impl Fn() -> A + Send + Sync + 'static,
+    options: SpawnOptions<A>,
+) -> ActorRef<A> {
+    options.assert_unsupervised();
+    #[allow(clippy::panic, reason = "a mistake in the program, like a pool without workers")]
+    if let Err(why) = WorkerFactory::check(&options) {
+        panic!("{why}");
+    }
+    let front = WorkerFactory::new(workers, factory).spawn_cell(system, options.into(), None);
+    ActorRef::of_local(Local(front, None))
 }
 
 /// The number of a pool's workers, and the function that makes them.
@@ -80,20 +103,32 @@ impl<A: DistributedActor> WorkerFactory<A> {
         Self { count, factory: Arc::new(Factory::<A>(Box::new(make))), actor: PhantomData }
     }
 
+    /// Checks that a pool of these workers can obey the options.
+    ///
+    /// # Errors
+    /// Names the option that it cannot obey.
+    pub fn check(options: &SpawnOptions<A>) -> Result<(), &'static str> {
+        // Any free worker may take a call whose condition has become true.
+        if options.concurrency.is_some() && TypedActor::<A>::TYPE.has_conditions {
+            return Err("a pool whose methods have `when` cannot have the option `concurrency`; use fewer workers");
+        }
+        Ok(())
+    }
+
     /// Spawns a pool without a supervisor.
     pub fn spawn(&self, system: &A::System) -> ActorRef<A> {
-        ActorRef::of_local(Local(self.spawn_cell(system, None, None), None))
+        ActorRef::of_local(Local(self.spawn_cell(system, CellOptions::plain(), None), None))
     }
 
     /// Spawns a pool, and returns its front. The gate of a supervised pool learns when all workers have started.
     pub(super) fn spawn_cell(
         &self,
         system: &A::System,
-        dispatcher: Option<Dispatcher>,
+        options: CellOptions<A::System>,
         supervised: Option<(Arc<RestartState>, Arc<StartGate>)>,
     ) -> Arc<ActorCell<A::System>> {
         let (restart_state, gate) = supervised.unzip();
-        let cell = self.vacant_front(system, dispatcher, restart_state);
+        let cell = self.vacant_front(system, options, restart_state);
         // The front is announced once it can be stopped, and before a worker's hook can run.
         Front::occupy(&cell, self.count, self.factory.clone(), gate, &|| self.factory.announce(&cell));
         cell
@@ -103,12 +138,15 @@ impl<A: DistributedActor> WorkerFactory<A> {
     pub(super) fn vacant_front(
         &self,
         system: &A::System,
-        dispatcher: Option<Dispatcher>,
+        options: CellOptions<A::System>,
         restart_state: Option<Arc<RestartState>>,
     ) -> Arc<ActorCell<A::System>> {
+        let worker_options = options.of_worker();
+        // The front only hands out jobs, which must not wait for a busy dispatcher.
+        let options = CellOptions { dispatcher: None, ..options };
         let front =
-            Arc::new(Front { has_stop_hook: A::HAS_ON_STOP, dispatcher, restart_state, workers: Mutex::default() });
-        ActorCell::spawn(self.factory.core(system), Self::FRONT, CellOptions::plain(None), Some(front), &mut |_| None)
+            Arc::new(Front { has_stop_hook: A::HAS_ON_STOP, worker_options, restart_state, workers: Mutex::default() });
+        ActorCell::spawn(self.factory.core(system), Self::FRONT, options, Some(front), &mut |_| None)
     }
 
     /// Gives the front of a pool new workers.

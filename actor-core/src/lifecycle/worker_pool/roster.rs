@@ -28,6 +28,8 @@ pub(super) struct Roster<S: ActorSystem> {
     pub(super) loads: Loads,
     /// The jobs that were handed out and have not ended, by their number and their worker.
     running: BTreeSet<(u64, usize)>,
+    /// The numbers of those that take no place under the pool's concurrency.
+    nested: BTreeSet<u64>,
     next_number: u64,
     /// The worker that checks the conditions for the sweep now.
     asked: Option<usize>,
@@ -60,6 +62,7 @@ impl<S: ActorSystem> Roster<S> {
             cells,
             loads,
             running: BTreeSet::new(),
+            nested: BTreeSet::new(),
             next_number: 0,
             asked: None,
             sweep: None,
@@ -79,12 +82,15 @@ impl<S: ActorSystem> Roster<S> {
             if job.purpose() == Purpose::Mark {
                 return true;
             }
+            if front.concurrency().is_some_and(|limit| self.places_taken() >= limit) && job.needs_place() {
+                return false;
+            }
             // A job that does not interleave needs a worker to itself.
             needs_whole = !job.is_shared();
             chosen = if needs_whole {
                 self.loads.unused(0).find(|worker| self.begins_soon(*worker)).map(|worker| (worker, WorkerUse::Claim))
             } else {
-                self.loads.for_share(front.mailbox.room(), |worker| self.begins_soon(worker))
+                self.loads.for_share(share_max(front), |worker| self.begins_soon(worker))
             };
             chosen.is_some()
         });
@@ -104,9 +110,26 @@ impl<S: ActorSystem> Roster<S> {
             self.marks.push_back((self.next_number, job));
             return true;
         };
+        if !job.needs_place() {
+            self.nested.insert(self.next_number);
+        }
         self.add_turn(Assignment { worker, number: Some(self.next_number), usage }, Some(job));
         self.next_number += 1;
         true
+    }
+
+    /// Returns how many more jobs could run at once. A reentrant worker counts for one, unless the pool has a concurrency.
+    pub(super) fn free_places(&self, front: &ActorCell<S>) -> usize {
+        let places = match front.concurrency() {
+            Some(limit) if self.cells[0].actor_type.is_reentrant => limit,
+            Some(limit) => limit.min(self.cells.len()),
+            None => self.cells.len(),
+        };
+        places.saturating_sub(self.places_taken())
+    }
+
+    fn places_taken(&self) -> usize {
+        self.running.len() - self.nested.len()
     }
 
     /// Claims a worker until it has done what it is doing now, and has checked the conditions of the waiting calls.
@@ -134,7 +157,10 @@ impl<S: ActorSystem> Roster<S> {
     /// Removes a turn from its worker's load, and notes whether that worker is about to become idle.
     pub(super) fn end_turn(&mut self, Assignment { worker, number, usage }: Assignment) {
         let is_job = match number {
-            Some(number) => self.running.remove(&(number, worker)),
+            Some(number) => {
+                self.nested.remove(&number);
+                self.running.remove(&(number, worker))
+            }
             None => false,
         };
         self.loads.update(worker, |load| {
@@ -232,4 +258,9 @@ impl<S: ActorSystem> Roster<S> {
         let is_next = || if self.loads.all[worker].running == 0 { mailbox.seems_idle() } else { mailbox.is_empty() };
         !mailbox.is_stopping() && (self.freed == Some(worker) || is_next())
     }
+}
+
+/// Returns how many jobs one worker may interleave. A concurrency replaces that limit by one for the whole pool.
+fn share_max<S: ActorSystem>(front: &ActorCell<S>) -> usize {
+    if front.concurrency().is_some() { usize::MAX } else { front.mailbox.room() }
 }

@@ -18,7 +18,7 @@ use super::{
     turn::WorkerTurn,
 };
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, Dispatcher, Exit, ExitReason, Terminated, WeakAnyLocal,
+    ActorSystem, AnyLocal, BoxFuture, Exit, ExitReason, Terminated, WeakAnyLocal,
     call::{
         enqueue::{EnqueueMode, Stop, WhenFull},
         frame::as_method,
@@ -76,14 +76,14 @@ impl<S: ActorSystem> Workers<S> {
         front: &ActorCell<S>,
         count: usize,
         factory: Arc<dyn AnyFactory<S>>,
-        dispatcher: Option<&Dispatcher>,
+        options: &CellOptions<S>,
         gate: Option<Arc<StartGate>>,
     ) -> Arc<Self> {
         let has_conditions = factory.worker_type().has_conditions;
         let this = Arc::new_cyclic(|workers| {
             let cell = |worker| {
                 let core = factory.core(&front.system);
-                let options = CellOptions::plain(dispatcher.cloned());
+                let options = options.of_worker();
                 let owner = Arc::new(WorkerOwner { workers: workers.clone(), worker, has_conditions });
                 ActorCell::spawn(core, factory.worker_type(), options, Some(owner), &mut |_| None)
             };
@@ -248,6 +248,14 @@ impl<S: ActorSystem> Workers<S> {
         Poll::Pending
     }
 
+    /// Returns how many more jobs the workers of a busy front could take at once.
+    pub(super) fn free_places(&self, front: &ActorCell<S>) -> usize {
+        let state = self.state();
+        let free = state.roster.free_places(front);
+        // Until it serves, the front holds its first job outside the queue.
+        if state.serving.is_some() { free } else { free.saturating_sub(1) }
+    }
+
     /// Changes the roster, and then hands out the jobs that workers can take now.
     pub(super) fn change(self: &Arc<Self>, change: impl FnOnce(&mut Roster<S>)) {
         let mut state = self.state();
@@ -341,6 +349,10 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
 
     fn belongs_to_pool(&self) -> bool {
         true
+    }
+
+    fn front(&self) -> Option<Arc<ActorCell<S>>> {
+        self.workers.upgrade()?.front.0.upgrade()
     }
 
     fn state_has_ended(&self, _: &ActorCell<S>, reason: &ExitReason) -> bool {

@@ -40,19 +40,22 @@ pub(super) fn run_on_clone<S: ActorSystem>(mut job: Box<Job<S>>, clone: Box<Cell
 
 /// Returns a worker, which has the id of its front.
 pub(super) fn new_worker<S: ActorSystem>(
-    front: &CellCore<S>,
+    front: &ActorCell<S>,
     worker_type: &'static ActorType<S>,
     calls: &Arc<Calls<S>>,
 ) -> Arc<ActorCell<S>> {
     let core = CellCore::new(front.id.clone(), front.system.clone());
-    let owner = Arc::new(PartOfServer(Arc::downgrade(calls)));
-    ActorCell::spawn(core, worker_type, CellOptions::plain(None), Some(owner), &mut |_| {
+    let owner = Arc::new(PartOfServer { front: front.me.clone(), calls: Arc::downgrade(calls) });
+    ActorCell::spawn(core, worker_type, CellOptions::plain(), Some(owner), &mut |_| {
         Some(CellState::new(Box::new(WorkerState { scope: None, shared: OnceLock::new() })))
     })
 }
 
 /// The owner of a worker. It reports the ids of the worker's calls to the server.
-struct PartOfServer<S: ActorSystem>(Weak<Calls<S>>);
+struct PartOfServer<S: ActorSystem> {
+    front: Weak<ActorCell<S>>,
+    calls: Weak<Calls<S>>,
+}
 
 impl<S: ActorSystem> StateOwner<S> for PartOfServer<S> {
     fn is_part(&self) -> bool {
@@ -63,8 +66,12 @@ impl<S: ActorSystem> StateOwner<S> for PartOfServer<S> {
         true
     }
 
+    fn front(&self) -> Option<Arc<ActorCell<S>>> {
+        self.front.upgrade()
+    }
+
     fn call_was_opened(&self, call: u64) {
-        if let Some(calls) = self.0.upgrade() {
+        if let Some(calls) = self.calls.upgrade() {
             calls.open(call);
         }
     }

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    num::NonZeroUsize,
     sync::{Arc, Mutex},
     task::Waker,
     thread,
@@ -11,7 +12,7 @@ use actor_wire::{lock, store_waker};
 
 use crate::{ActorSystem, call::parts::Purpose, cell::ActorCell, scheduler::next_task::wake_actor};
 
-/// Maximum number of calls that run at the same time. Further ones wait in the mailbox.
+/// Maximum number of calls that run at the same time, unless the server sets its concurrency. Further ones wait in the mailbox.
 const RUNNING_MAX: usize = 65_536;
 /// Maximum number of these that have not reached an await yet. Each may block a thread, and a node adds no more than these.
 const BEGINNING_MAX: usize = 128;
@@ -25,6 +26,8 @@ struct CallsState<S: ActorSystem> {
     /// The workers, by the numbers of their calls.
     running: BTreeMap<u64, Arc<ActorCell<S>>>,
     idle: Vec<Arc<ActorCell<S>>>,
+    /// How many more calls may run, of those that need a place.
+    places: usize,
     /// The ids that running calls have in the chains of calls. They are not the numbers in `running`.
     open: BTreeSet<u64>,
     /// The number of running calls that have not reached an await.
@@ -46,13 +49,22 @@ struct CallsState<S: ActorSystem> {
 pub(super) struct CallKind {
     pub(super) purpose: Purpose,
     pub(super) has_condition: bool,
+    pub(super) needs_place: bool,
 }
 
-impl<S: ActorSystem> Default for Calls<S> {
-    fn default() -> Self {
+/// How many more calls may begin.
+pub(super) struct Room {
+    pub(super) calls: usize,
+    /// How many of them may be calls that need a place.
+    pub(super) places: usize,
+}
+
+impl<S: ActorSystem> Calls<S> {
+    pub(super) fn new(concurrency: Option<NonZeroUsize>) -> Self {
         Self(Mutex::new(CallsState {
             running: BTreeMap::new(),
             idle: Vec::new(),
+            places: concurrency.map_or(RUNNING_MAX, NonZeroUsize::get),
             open: BTreeSet::new(),
             beginning: 0,
             inputs: 0,
@@ -62,9 +74,7 @@ impl<S: ActorSystem> Default for Calls<S> {
             has_failed: false,
         }))
     }
-}
 
-impl<S: ActorSystem> Calls<S> {
     /// Stores the front's waker for the next change that concerns it. Returns `true` if the server has failed.
     pub(super) fn listen(&self, front: &Waker, is_each_end_needed: bool) -> bool {
         let mut state = lock(&self.0);
@@ -101,12 +111,17 @@ impl<S: ActorSystem> Calls<S> {
         lock(&self.0).open.contains(&call)
     }
 
-    /// Returns how many more calls may begin.
-    pub(super) fn room(&self) -> usize {
+    pub(super) fn room(&self) -> Room {
         let state = lock(&self.0);
-        let room_to_run = RUNNING_MAX.saturating_sub(state.running.len());
-        let room_to_begin = BEGINNING_MAX.saturating_sub(state.beginning);
-        room_to_run.min(room_to_begin)
+        Room { calls: BEGINNING_MAX.saturating_sub(state.beginning), places: state.places }
+    }
+
+    /// Returns how many more jobs a busy front could hand out at once.
+    pub(super) fn free_places(&self) -> usize {
+        let state = lock(&self.0);
+        let free = state.places.min(BEGINNING_MAX.saturating_sub(state.beginning));
+        // Until a call runs, the front holds its first job outside the queue.
+        if state.running.is_empty() { free.saturating_sub(1) } else { free }
     }
 
     pub(super) fn workers(&self) -> Vec<Arc<ActorCell<S>>> {
@@ -131,13 +146,20 @@ impl<S: ActorSystem> Calls<S> {
     pub(super) fn add(
         self: &Arc<Self>,
         number: u64,
-        kind: CallKind,
+        mut kind: CallKind,
         new_worker: &dyn Fn() -> Arc<ActorCell<S>>,
     ) -> CloneTurn<S> {
         let mut state = lock(&self.0);
         let worker = state.idle.pop().unwrap_or_else(new_worker);
         state.running.insert(number, worker.clone());
         state.beginning += 1;
+        // A server that stops begins the calls of its own methods without a place.
+        if state.places == 0 {
+            kind.needs_place = false;
+        }
+        if kind.needs_place {
+            state.places -= 1;
+        }
         if kind.purpose == Purpose::Input {
             state.inputs += 1;
         }
@@ -188,7 +210,11 @@ impl<S: ActorSystem> Drop for CloneTurn<S> {
     fn drop(&mut self) {
         let mut state = lock(&self.calls.0);
         let purpose = self.kind.purpose;
-        let mut frees_room = state.running.len() == RUNNING_MAX;
+        let mut frees_room = false;
+        if self.kind.needs_place {
+            frees_room = state.places == 0;
+            state.places += 1;
+        }
         if !self.has_begun && state.end_beginning(self.kind) {
             frees_room = true;
         }

@@ -19,7 +19,11 @@ use self::{calls::Calls, serving::ClonerActivity};
 use crate::{
     ActorRef, ActorSystem, Context, DistributedActor, Local, WeakLocal,
     cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, PendingMethod, StateOwner, access::TypedActor},
-    lifecycle::{hooks, options::CellOptions, spawn::announce_and_start},
+    lifecycle::{
+        hooks,
+        options::{CellOptions, SpawnOptions},
+        spawn::announce_and_start,
+    },
 };
 
 /// Spawns a server on `system` that runs each call on a clone of its own.
@@ -27,15 +31,44 @@ use crate::{
 /// This is for actor systems of your own. The usual way is `Node::spawn_cloned`, which describes it.
 #[must_use = "a server ends when the last reference to it is dropped"]
 pub fn spawn_cloned<A: DistributedActor + Clone>(system: &A::System, server: A) -> ActorRef<A> {
+    spawn_front(system, server, CellOptions::plain())
+}
+
+/// Spawns a [cloned server](spawn_cloned) with `options` in place of the system's defaults.
+///
+/// This is for actor systems of your own. The usual way is `Node::spawn_cloned_with`, which describes it.
+///
+/// # Panics
+/// If the options have a `dispatcher`, or `supervised`.
+#[must_use = "a server ends when the last reference to it is dropped"]
+#[track_caller]
+pub fn spawn_cloned_with<A: DistributedActor + Clone>(
+    system: &A::System,
+    server: A,
+    options: SpawnOptions<A>,
+) -> ActorRef<A> {
+    options.assert_unsupervised();
+    assert!(
+        options.dispatcher.is_none(),
+        "a cloned server runs on all threads, and cannot have the option `dispatcher`; use a pool or a reentrant actor"
+    );
+    spawn_front(system, server, options.into())
+}
+
+fn spawn_front<A: DistributedActor + Clone>(
+    system: &A::System,
+    server: A,
+    options: CellOptions<A::System>,
+) -> ActorRef<A> {
     let core = CellCore::new(system.assign_id::<A>(), system.unguarded());
     let mut parts = Some((server, core.clone()));
     let owner = Arc::new(Cloner {
         worker_type: TypedActor::<A>::WORKER,
         clone: clone_state::<A>,
         is_unstarted: AtomicBool::new(A::HAS_ON_START),
-        calls: Arc::default(),
+        calls: Arc::new(Calls::new(options.concurrency)),
     });
-    let cell = ActorCell::spawn(core, TypedActor::<A>::ORIGINAL, CellOptions::plain(None), Some(owner), &mut |me| {
+    let cell = ActorCell::spawn(core, TypedActor::<A>::ORIGINAL, options, Some(owner), &mut |me| {
         let (server, CellCore { system, id, .. }) = parts.take()?;
         Some(TypedActor::state(server, Context::new(system, id, WeakLocal(me.clone(), None))))
     });
@@ -97,6 +130,10 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
 
     fn state_is_needed(&self, _: &ActorCell<S>) {
         self.calls.wake_front();
+    }
+
+    fn free_places(&self, _: &ActorCell<S>) -> usize {
+        self.calls.free_places()
     }
 
     fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {

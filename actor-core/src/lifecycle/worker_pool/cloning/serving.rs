@@ -145,32 +145,49 @@ impl<S: ActorSystem> ClonerActivity<S> {
 
     /// Hands out the jobs that can begin now. Returns `true` if the front should look again when the workers have run.
     fn hand_out_jobs(&mut self, original: &mut CellState<S>) -> bool {
-        let room = self.calls.room();
+        let mut room = self.calls.room();
         let marks = self.marks.len();
         let mut may_be_ready = true;
-        for _ in 0..room {
-            let Some(job) = original.first.take().or_else(|| self.next_job(original, &mut may_be_ready)) else {
+        for _ in 0..room.calls {
+            if room.places == 0 {
+                // A call that has ended meanwhile wakes the front only if it saw all places taken.
+                room.places = self.calls.room().places;
+                may_be_ready = true;
+            }
+            let has_place = room.places > 0;
+            let Some(job) = original.first.take().or_else(|| self.next_job(original, has_place, &mut may_be_ready))
+            else {
                 return self.marks.len() > marks;
             };
             // A front's mailbox holds only jobs.
             if let Envelope::Job(job) = job {
+                if job.needs_place() {
+                    room.places -= 1;
+                }
                 self.hand_out(job, original);
             }
         }
-        room > 0
+        room.calls > 0
     }
 
     /// Returns the next job whose condition holds, and sets aside those whose condition does not. `may_be_ready` is
     /// reset once none of the jobs that were set aside is ready, so that `hand_out_jobs` does not check them again.
-    fn next_job(&mut self, original: &mut CellState<S>, may_be_ready: &mut bool) -> Option<Envelope<S>> {
+    /// Unless the server `has_place`, only a job that needs none is returned.
+    fn next_job(
+        &mut self,
+        original: &mut CellState<S>,
+        has_place: bool,
+        may_be_ready: &mut bool,
+    ) -> Option<Envelope<S>> {
         let Self { front, unchecked, .. } = self;
+        let fits = |job: &Envelope<S>| has_place || !job.needs_place();
         if !front.actor_type.has_conditions {
-            return front.mailbox.displace();
+            return front.mailbox.displace_if(fits);
         }
         // A method must have had the chance to make its condition false, before that is checked for the next call.
         if self.calls.is_condition_in_use() {
             while unchecked.len() < front.mailbox.room() {
-                let job = front.mailbox.displace_if(|job| job.purpose() != Purpose::Mark)?;
+                let job = front.mailbox.displace_if(|job| job.purpose() != Purpose::Mark && fits(job))?;
                 if !front.has_condition(job.method()) {
                     return Some(job);
                 }
@@ -179,12 +196,13 @@ impl<S: ActorSystem> ClonerActivity<S> {
             return None;
         }
         if *may_be_ready {
-            if let Some(job) = front.take_ready(original) {
+            if let Some(job) = front.take_ready(original, &fits) {
                 return Some(job);
             }
             *may_be_ready = false;
         }
-        while let Some(job) = unchecked.pop_front().or_else(|| front.mailbox.displace()) {
+        let mut next_unchecked = || unchecked.remove(unchecked.iter().position(fits)?);
+        while let Some(job) = next_unchecked().or_else(|| front.mailbox.displace_if(fits)) {
             if let Some(job) = front.unless_set_aside(original, job) {
                 return Some(job);
             }
@@ -216,7 +234,8 @@ impl<S: ActorSystem> ClonerActivity<S> {
                 return front.refuse(job.into(), panicked(method.map_or("when_local", MethodInfo::name), text));
             }
         };
-        let kind = CallKind { purpose, has_condition: front.actor_type.has_conditions && front.has_condition(method) };
+        let has_condition = front.actor_type.has_conditions && front.has_condition(method);
+        let kind = CallKind { purpose, has_condition, needs_place: job.needs_place() };
         let turn = self.calls.add(self.next_number, kind, &|| new_worker(front, self.worker_type, &self.calls));
         run_on_clone(job, clone, turn);
         self.next_number += 1;

@@ -1,0 +1,157 @@
+//! A job whose method waits, and what can end it early.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
+    task::{Context as TaskContext, Poll, Waker},
+};
+
+use actor_wire::{lock, now};
+
+use super::{
+    ActorCell,
+    running_job::{Interruption, RunningJob},
+};
+use crate::{
+    ActorSystem, CancelToken, Measured, MethodInfo,
+    call::{deadline::Expiry, frame::MethodKind, result_to::Delivering},
+    scheduler::next_task::begin_long_method,
+};
+
+/// A job that was pending at its first poll. If it is dropped before its end, its caller learns that the actor was stopped.
+pub(super) struct PendingJob<S: ActorSystem> {
+    pub(super) cell: Arc<ActorCell<S>>,
+    pub(super) job: RunningJob,
+    /// `None` once the job only has to be [ended](RunningJob::end).
+    future: Option<Delivering<S>>,
+    expiry: Expiry,
+    /// Set if this run is measured for the estimate of its method, so that each of its polls is timed.
+    measured: Option<Measured>,
+}
+
+impl<S: ActorSystem> PendingJob<S> {
+    #[inline]
+    pub(super) fn new(cell: Arc<ActorCell<S>>, job: RunningJob, future: Delivering<S>) -> Self {
+        if job.frame.is_input {
+            cell.input_calls().pending.fetch_add(1, Relaxed);
+        }
+        let measured = match job.frame.method {
+            Some(_) => job.measured_for_estimate(),
+            // A hook has no estimate, and so never proves short.
+            None => Some(Measured::Always),
+        };
+        Self { cell, job, future: Some(future), expiry: Expiry::Unset, measured }
+    }
+
+    /// Has `task` woken if the job is interrupted. The method has just had its first poll, with the same waker.
+    #[inline]
+    pub(super) fn wait_on_task(&mut self, task: &Waker) {
+        let cx = &mut TaskContext::from_waker(task);
+        if interruption(&self.cell, &self.job, &mut self.expiry, cx).is_some() {
+            // The next poll finds the same reason, before it polls the method.
+            task.wake_by_ref();
+        }
+        self.job.takes_long(&self.cell);
+    }
+
+    pub(super) fn is_pending(&self) -> bool {
+        self.future.is_some()
+    }
+
+    /// Polls the job, and drops its future when it ends.
+    #[inline]
+    pub(super) fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
+        let polled = match self.measured {
+            Some(measured) => self.poll_measured(measured, cx),
+            None => self.poll_method(cx),
+        };
+        if polled.is_pending() {
+            self.job.takes_long(&self.cell);
+        }
+        polled
+    }
+
+    /// Polls and times the method, so that long work after an await counts in its estimate.
+    #[cold]
+    fn poll_measured(&mut self, measured: Measured, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
+        // Only a method that has not proved short is measured always.
+        let _method = if measured == Measured::Always { Some(begin_long_method()) } else { None };
+        let began = now();
+        let polled = self.poll_method(cx);
+        if let Some(method) = self.job.frame.method {
+            self.cell.measured_after_await(method, now().saturating_duration_since(began));
+        }
+        polled
+    }
+
+    /// Polls the method, and ends it early if it is interrupted. That is checked before the poll only if it may have
+    /// happened: the deadline has a timer, the actor stops, or the call is cancelled.
+    #[inline]
+    fn poll_method(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
+        let Self { cell, job, future, expiry, .. } = self;
+        let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
+        let may_be_cut =
+            expiry.has_timer() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
+        let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| interruption(cell, job, expiry, cx);
+        job.poll(&cell.system, Some(&**cell), future, may_be_cut, cut, cx)
+    }
+
+    /// Ends the job if it is pending. A panic while its locals are dropped is reported, but changes nothing.
+    pub(super) fn abandon(&mut self) {
+        if self.is_pending() {
+            drop(self.job.drop_future(&self.cell.system, Some(&*self.cell), &mut self.future));
+            self.job.end(&self.cell, Err(Interruption::StoppedNow));
+        }
+    }
+}
+
+impl<S: ActorSystem> Drop for PendingJob<S> {
+    fn drop(&mut self) {
+        self.abandon();
+        if self.job.frame.is_input {
+            self.cell.input_calls().pending.fetch_sub(1, Relaxed);
+        }
+    }
+}
+
+/// Returns why a pending job has to end early, if it has to. Otherwise its task is woken when it has to.
+#[inline]
+fn interruption<S: ActorSystem>(
+    cell: &ActorCell<S>,
+    job: &RunningJob,
+    expiry: &mut Expiry,
+    cx: &mut TaskContext<'_>,
+) -> Option<Interruption> {
+    // For methods that interleave, their set checks this once.
+    if job.frame.kind != MethodKind::Shared && cell.mailbox.poll_stop_now(cx.waker()) {
+        return Some(Interruption::StoppedNow);
+    }
+    let call = job.call.as_ref()?;
+    let method = job.frame.method?;
+    let completes = cell.completes_method(method);
+    let completes_by_default = call.is_local || call.cancel.is_none();
+    if completes.unwrap_or(completes_by_default) {
+        return None;
+    }
+    let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
+    // Warn only if the user has not chosen what happens when a caller gives up.
+    if completes.is_none() && method.is_exclusive() && !cell.is_part() {
+        warn_of_cut(&cell.system, method);
+    }
+    Some(interruption)
+}
+
+/// Warns that a `&mut self` method was cancelled half-way, once for each method.
+#[cold]
+fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
+    static WITHOUT_STATISTICS: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());
+    let warned = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.cut_methods);
+    if lock(warned).insert(method.hash()) {
+        tracing::warn!(
+            target: "distributed_actor",
+            "`{}` takes `&mut self`, and was cut short at an await because its caller gave up, so its actor may be half \
+             changed; mark it `#[distributed(complete)]` to let it finish, or `#[distributed(cancellable)]` to allow this",
+            method.name()
+        );
+    }
+}
