@@ -6,10 +6,10 @@ use std::{
     sync::Arc,
 };
 
-use actor_core::{Callable, Dispatcher, DistributedActor, Never, Spawn, SpawnSystem, WorkerFactory};
+use actor_core::{Callable, Dispatcher, DistributedActor, Never, Spawn, SpawnOptions, SpawnSystem, WorkerFactory};
 
 use crate::{
-    child_driver::ChildDriver,
+    child_driver::{AnyOptions, ChildDriver},
     local::Local,
     policy::{Backoff, Queued, Restart, Shutdown, Spec},
     recipe::{IntoActor, Recipe},
@@ -22,6 +22,7 @@ pub struct Child<S> {
     pub(crate) name: String,
     pub(crate) spec: Spec,
     pub(crate) dispatcher: Bound,
+    pub(crate) options: Option<AnyOptions>,
     pub(crate) make: Make<S>,
 }
 
@@ -214,7 +215,7 @@ impl<S> Child<S> {
     }
 
     fn of(name: String, make: Make<S>) -> Self {
-        Self { name, spec: Spec::default(), dispatcher: Bound::AsSiblings, make }
+        Self { name, spec: Spec::default(), dispatcher: Bound::AsSiblings, options: None, make }
     }
 
     /// Sets whether the child is restarted. The default is `Permanent`: always.
@@ -245,6 +246,25 @@ impl<S> Child<S> {
     #[must_use]
     pub fn queued(mut self, queued: Queued) -> Self {
         self.spec.queued = queued;
+        self
+    }
+
+    /// Sets the options of the child's actor or pool, such as its mailbox. They hold across restarts.
+    ///
+    /// The child fails to start if it is no `A`, or runs on another node. A dispatcher in the options goes before any other.
+    ///
+    /// # Examples
+    /// ```
+    /// # use distributed_actor::{Node, Overflow, SpawnOptions, distributed_actor, supervision::Child};
+    /// # struct Resizer;
+    /// # #[distributed_actor]
+    /// # impl Resizer {}
+    /// let options = SpawnOptions::<Resizer>::new().mailbox(16).overflow(Overflow::Reject);
+    /// let resizers: Child<Node> = Child::pool("resize", 4, || Resizer).options(options);
+    /// ```
+    #[must_use]
+    pub fn options<A: DistributedActor<System = S>>(mut self, options: SpawnOptions<A>) -> Self {
+        self.options = Some(Arc::new(options));
         self
     }
 
@@ -294,7 +314,13 @@ impl<S> Clone for Child<S> {
             Make::Alone(make) => Make::Alone(make.clone()),
             Make::Wired(make) => Make::Wired(make.clone()),
         };
-        Self { name: self.name.clone(), spec: self.spec, dispatcher: self.dispatcher.clone(), make }
+        Self {
+            name: self.name.clone(),
+            spec: self.spec,
+            dispatcher: self.dispatcher.clone(),
+            options: self.options.clone(),
+            make,
+        }
     }
 }
 

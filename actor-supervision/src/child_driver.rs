@@ -14,6 +14,9 @@ use actor_core::{
 
 use crate::{policy::Shutdown, report::ChildInfo};
 
+/// The `SpawnOptions` of some type of actor.
+pub(crate) type AnyOptions = Arc<dyn Any + Send + Sync>;
+
 /// A child of a supervisor, or a member of an actor group.
 pub(crate) trait ChildDriver<S>: Send {
     /// Starts the child, for the first time or again, and waits until it has started.
@@ -87,6 +90,12 @@ pub(crate) trait ChildDriver<S>: Send {
     /// Sets the dispatcher on which the child runs from its next start on. Has no effect on a child on another node.
     fn bind(&mut self, dispatcher: &Dispatcher) {
         let _ = dispatcher;
+    }
+
+    /// Sets the options of the child's actor, before its first start. Fails if the child cannot obey them.
+    fn set_options(&mut self, _options: &AnyOptions) -> Result<(), ExitReason> {
+        let why = "`options` are only for an actor or a pool on the supervisor's own node";
+        Err(ExitReason::new(Exit::StartFailed, why))
     }
 
     /// Returns whether the child wants to be restarted, or `None` if it did not say.

@@ -55,6 +55,11 @@ impl<S: SpawnSystem> Engine<S> {
         }
         let spec = factory.spec.clone();
         let mut driver = (factory.make)(&self.system, arguments)?;
+        if let Some(options) = &factory.options {
+            driver
+                .set_options(options)
+                .map_err(|reason| ChildError::not_started(&self.next_key.to_string(), reason))?;
+        }
         if let Some(dispatcher) = &self.dispatcher {
             driver.bind(dispatcher);
         }

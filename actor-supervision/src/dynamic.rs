@@ -2,12 +2,12 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use actor_core::{Codec, DecodeContext};
+use actor_core::{Codec, DecodeContext, DistributedActor, SpawnOptions};
 
 use crate::{
     builder::SupervisorBuilder,
     child::{IntoChild, Made, Maker},
-    child_driver::run_users_code,
+    child_driver::{AnyOptions, run_users_code},
     error::{ChildError, StartError},
     factory::{Arguments, Factory, MakeFrom},
     policy::{Backoff, Queued, Restart, Shutdown, Spec, Strategy},
@@ -23,6 +23,7 @@ pub struct DynamicBuilder<S> {
     builder: SupervisorBuilder<S>,
     make: Arc<MakeFrom<S>>,
     spec: Spec,
+    options: Option<AnyOptions>,
     children_max: usize,
 }
 
@@ -64,7 +65,13 @@ impl<S: SupervisionSystem> Supervisor<S> {
             made.map(|Made(driver)| driver).map_err(|why| ChildError::FactoryPanicked { why })
         };
         let builder = SupervisorBuilder::new(Strategy::OneForOne);
-        DynamicBuilder { builder, make: Arc::new(make), spec: Spec::default(), children_max: CHILDREN_MAX }
+        DynamicBuilder {
+            builder,
+            make: Arc::new(make),
+            spec: Spec::default(),
+            options: None,
+            children_max: CHILDREN_MAX,
+        }
     }
 }
 
@@ -106,6 +113,13 @@ impl<S> DynamicBuilder<S> {
         self
     }
 
+    /// Sets the options of each child's actor, as [`Child::options`](crate::Child::options) does.
+    #[must_use]
+    pub fn options<A: DistributedActor<System = S>>(mut self, options: SpawnOptions<A>) -> Self {
+        self.options = Some(Arc::new(options));
+        self
+    }
+
     /// Lets other nodes use the supervisor, as [`SupervisorBuilder::open_to_peers`] does.
     #[must_use]
     pub fn open_to_peers(mut self) -> Self {
@@ -121,8 +135,8 @@ impl<S> DynamicBuilder<S> {
     }
 
     fn build(self) -> SupervisorBuilder<S> {
-        let Self { mut builder, make, spec, children_max } = self;
-        builder.factory = Some(Factory { make, spec: Arc::new(spec), children_max });
+        let Self { mut builder, make, spec, options, children_max } = self;
+        builder.factory = Some(Factory { make, spec: Arc::new(spec), options, children_max });
         builder
     }
 }

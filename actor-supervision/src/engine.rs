@@ -502,7 +502,7 @@ impl<S: SpawnSystem> Engine<S> {
 
     /// Adds a named child after the others, without starting it.
     pub(crate) fn insert(&mut self, child: Child<S>) -> Result<Key, ChildError> {
-        let Child { name, spec, dispatcher, make } = child;
+        let Child { name, spec, dispatcher, options, make } = child;
         if self.by_name.contains_key(&*name) {
             return Err(ChildError::NameTaken { name });
         }
@@ -514,6 +514,9 @@ impl<S: SpawnSystem> Engine<S> {
                 make(Siblings::new(self.shared.clone()))
             }
         };
+        if let Some(options) = &options {
+            driver.set_options(options).map_err(|reason| ChildError::not_started(&name, reason))?;
+        }
         if let Some(dispatcher) = dispatcher.below(self.dispatcher.as_ref()) {
             driver.bind(dispatcher);
         }

@@ -4,12 +4,17 @@ use std::{any::Any, sync::Arc};
 
 use actor_core::{ActorSystem, Bytes, DecodeContext};
 
-use crate::{child_driver::ChildDriver, error::ChildError, policy::Spec};
+use crate::{
+    child_driver::{AnyOptions, ChildDriver},
+    error::ChildError,
+    policy::Spec,
+};
 
 /// Defines how the children of a dynamic supervisor are made, and what happens when one ends.
 pub(crate) struct Factory<S> {
     pub(crate) make: Arc<MakeFrom<S>>,
     pub(crate) spec: Arc<Spec>,
+    pub(crate) options: Option<AnyOptions>,
     pub(crate) children_max: usize,
 }
 
@@ -24,7 +29,12 @@ pub(crate) enum Arguments {
 
 impl<S> Clone for Factory<S> {
     fn clone(&self) -> Self {
-        Self { make: self.make.clone(), spec: self.spec.clone(), children_max: self.children_max }
+        Self {
+            make: self.make.clone(),
+            spec: self.spec.clone(),
+            options: self.options.clone(),
+            children_max: self.children_max,
+        }
     }
 }
 

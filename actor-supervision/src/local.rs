@@ -1,7 +1,7 @@
 //! A child on the supervisor's own node. Its reference and its mailbox survive restarts.
 
 use std::{
-    any::Any,
+    any::{Any, type_name},
     fmt::Display,
     future::poll_fn,
     sync::Arc,
@@ -11,12 +11,12 @@ use std::{
 
 use actor_core::{
     ActorSystem, BoxFuture, Dispatcher, DistributedActor, ErasedRef, Exit, ExitReason, IdOf, RestartableActor,
-    SpawnOptions, SpawnSystem, later,
+    SpawnOptions, SpawnSystem, WorkerFactory, later, options_of_child,
 };
 use actor_wire::{lock, now};
 
 use crate::{
-    child_driver::{ChildDriver, not_started},
+    child_driver::{AnyOptions, ChildDriver, not_started},
     recipe::Recipe,
     siblings::Given,
 };
@@ -25,6 +25,7 @@ pub(crate) struct Local<A: DistributedActor, E> {
     recipe: Recipe<A, E>,
     restartable: Option<RestartableActor<A>>,
     dispatcher: Option<Dispatcher>,
+    options: Option<Arc<SpawnOptions<A>>>,
     /// `true` if the last wait for the former state to end was in vain.
     is_stuck: bool,
     /// Set for a wired child.
@@ -33,7 +34,7 @@ pub(crate) struct Local<A: DistributedActor, E> {
 
 impl<A: DistributedActor, E> Local<A, E> {
     pub(crate) fn new(recipe: Recipe<A, E>) -> Self {
-        Self { recipe, restartable: None, dispatcher: None, is_stuck: false, siblings: None }
+        Self { recipe, restartable: None, dispatcher: None, options: None, is_stuck: false, siblings: None }
     }
 
     pub(crate) fn wired(recipe: Recipe<A, E>, siblings: Given) -> Self {
@@ -56,7 +57,8 @@ where
                 )),
                 Some(restartable) => self.recipe.restart(restartable).await.map_err(|error| not_started(&error)),
                 none => {
-                    let started = self.recipe.start(system, options(self.dispatcher.as_ref())).await;
+                    let options = options_of_child(self.options.as_deref(), self.dispatcher.as_ref());
+                    let started = self.recipe.start(system, options).await;
                     *none = Some(started.map_err(|error| not_started(&error))?);
                     Ok(())
                 }
@@ -65,7 +67,8 @@ where
     }
 
     fn reserve(&mut self, system: &A::System) {
-        self.restartable.get_or_insert_with(|| self.recipe.reserve(system, options(self.dispatcher.as_ref())));
+        let options = options_of_child(self.options.as_deref(), self.dispatcher.as_ref());
+        self.restartable.get_or_insert_with(|| self.recipe.reserve(system, options));
     }
 
     /// Only a start hook can wait for a sibling. It may call any of those whose references the child was given.
@@ -129,20 +132,24 @@ where
         self.dispatcher = Some(dispatcher.clone());
     }
 
+    fn set_options(&mut self, options: &AnyOptions) -> Result<(), ExitReason> {
+        let Ok(options) = options.clone().downcast::<SpawnOptions<A>>() else {
+            let why = format!("its `options` are for another type of actor than `{}`", type_name::<A>());
+            return Err(ExitReason::new(Exit::StartFailed, why));
+        };
+        if let Recipe::Pool(_) = self.recipe {
+            WorkerFactory::check(&options).map_err(|why| ExitReason::new(Exit::StartFailed, why))?;
+        }
+        self.options = Some(options);
+        Ok(())
+    }
+
     fn id(&self) -> Option<IdOf<A>> {
         self.restartable.as_ref()?.id()
     }
 
     fn wants_restart(&self) -> Option<bool> {
         self.restartable.as_ref()?.wants_restart()
-    }
-}
-
-fn options<A: DistributedActor>(dispatcher: Option<&Dispatcher>) -> SpawnOptions<A> {
-    let options = SpawnOptions::new().supervised();
-    match dispatcher {
-        Some(dispatcher) => options.dispatcher(dispatcher),
-        None => options,
     }
 }
 

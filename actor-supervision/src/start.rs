@@ -10,7 +10,7 @@ use crate::{
     child::Child,
     child_entry::Key,
     engine::{Engine, Plan},
-    error::StartError,
+    error::{ChildError, StartError},
     policy::Restart,
     supervisor::{SupervisionSystem, Supervisor},
     tree::Tree,
@@ -71,8 +71,10 @@ impl<S: SupervisionSystem> Plan<S> for OneByOne<S> {
         let mut entered = Vec::new();
         for child in mem::take(&mut self.children) {
             let name = child.name.clone();
-            let twice = |_| StartError::new(&name, ExitReason::new(Exit::StartFailed, "two children have this name"));
-            let key = engine.insert(child).map_err(twice)?;
+            let key = engine.insert(child).map_err(|error| match error {
+                ChildError::NotStarted { reason, .. } => StartError::new(&name, reason),
+                _ => StartError::new(&name, ExitReason::new(Exit::StartFailed, "two children have this name")),
+            })?;
             entered.push((key, name));
         }
         self.first_added = engine.next_key;
