@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use actor_core::{ActorSystem, NodeId, SystemError};
 use actor_transport::{
+    __private::overloaded_by_type,
     Node,
     snapshot::{ActorSummary, Diagnosis, EntitySnapshot, GatewayReport, Histogram, NodeSnapshot, SnapshotRequest},
 };
@@ -160,7 +161,8 @@ impl Collector {
         let request = SnapshotRequest::new().limit(STUCK_MAX).without_recording();
         let snapshot = self.node.snapshot_of(self.node.id(), &request).await?;
         let diagnosis = self.node.diagnose(self.node.id(), &request.limit(0)).await?;
-        Ok(metrics::text(&snapshot, &diagnosis, self.node.gateway_counters().report()))
+        let overloaded = overloaded_by_type(&self.node);
+        Ok(metrics::text(&snapshot, &diagnosis, &overloaded, self.node.gateway_counters().report()))
     }
 }
 

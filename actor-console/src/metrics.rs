@@ -1,6 +1,9 @@
 //! Writes a node's figures in Prometheus' text format. Names follow OpenTelemetry's conventions for RPC.
 
-use std::fmt::{Display, Write};
+use std::{
+    collections::BTreeMap,
+    fmt::{Display, Write},
+};
 
 use actor_transport::{
     health::ProblemKind,
@@ -24,7 +27,12 @@ const UPTIME: Metric = Metric("actor.node.uptime_seconds", Gauge, "Time since th
 const STREAMS: Metric = Metric("actor.node.streams", Gauge, "Open streams to and from other nodes.");
 const CONNECTIONS: Metric = Metric("actor.node.connections", Gauge, "Connections to other nodes.");
 
-pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis, gateway: Option<GatewayReport>) -> String {
+pub(crate) fn text(
+    node: &NodeSnapshot,
+    diagnosis: &Diagnosis,
+    overloaded: &BTreeMap<&str, u64>,
+    gateway: Option<GatewayReport>,
+) -> String {
     let mut out = MetricsText::default();
     let name = [("node", node.name.as_str())];
 
@@ -49,6 +57,12 @@ pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis, gateway: Option<G
     out.each(Metric::RUNNING, "actor_type", node.types.iter().map(|one| (&one.name, one.running)));
     out.each(STARTED, "actor_type", node.types.iter().map(|one| (&one.name, one.started)));
     out.each(FAILED, "actor_type", node.types.iter().map(|one| (&one.name, one.failed)));
+    out.head(Metric::OVERLOADED);
+    let mut by_type: BTreeMap<&str, u64> = node.types.iter().map(|one| (&*one.name, 0)).collect();
+    by_type.extend(overloaded);
+    for (actor_type, count) in by_type {
+        out.line("", &[("actor_type", actor_type)], count);
+    }
     out.single(Metric::DEAD_LETTERS, &name, node.dead_letters);
     out.single(Metric::LATE_REPLIES, &name, node.late_replies);
     out.single(STUCK, &name, node.stuck.len());

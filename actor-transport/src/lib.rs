@@ -89,6 +89,7 @@ pub mod __private {
     pub use crate::transport::bound::BoundSocket;
     pub use crate::{
         builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
+        extensions::inspect::overload::overloaded_by_type,
         node::calls::{
             encoded::{ErrorJudge, ErrorReport},
             json::{GatewayForms, decode_base64},

@@ -19,7 +19,7 @@ const PROBLEMS = {
   shutting_down: "Shutting down", refused: "A contact is refused", alone: "Not in the cluster", store_down: "The store does not work",
   shared_store: "Another cluster uses the store", unreadable_state: "A state cannot be read", member_unreachable: "A member cannot be reached",
   failing_post: "Posts keep failing", store_damaged: "The store is damaged", unclaimed_states: "No type claims some stored states",
-  unhandled_reminder: "A due reminder has no method",
+  unhandled_reminder: "A due reminder has no method", overloaded: "Overloaded",
 };
 
 /** What the nodes report as their health. A problem that several of them have is listed once. */

@@ -24,6 +24,7 @@ impl Metric {
     pub const SERVED_FAILED: Self = Self("rpc.server.call.failures", Counter, "Failed calls of methods on this node.");
     pub const CALLED_FAILED: Self = Self("rpc.client.call.failures", Counter, "Failed calls to other nodes.");
     pub const RUNNING: Self = Self("actor.running", Gauge, "Actors that run, by type.");
+    pub const OVERLOADED: Self = Self("actor.overloaded", Gauge, "Actors that are overloaded, by type.");
     pub const DEAD_LETTERS: Self = Self("actor.dead_letters", Counter, "One-way messages that have failed.");
     pub const LATE_REPLIES: Self = Self("actor.late_replies", Counter, "Replies whose callers had given up.");
     pub const PROBLEMS: Self = Self("actor.node.problems", Gauge, "Problems of this node, by kind.");

@@ -2,6 +2,7 @@
 
 use actor_wire::sort_by_key;
 
+use super::overload::overload_problems;
 use crate::{
     extensions::cluster::state::ClusterState,
     health::{Problem, ProblemKind},
@@ -57,6 +58,7 @@ pub(super) fn problems(inner: &Inner) -> Vec<Problem> {
     let mut problems = ClusterState::of(inner).problems(inner);
     #[cfg(feature = "entities")]
     problems.extend(crate::extensions::entities::troubles::store_problems(inner));
+    problems.extend(overload_problems(inner));
     sort_by_key(&mut problems, |problem| (!problem.blocks_readiness, problem.kind));
     problems
 }

@@ -1,6 +1,10 @@
 //! Publishes a node's figures through the `metrics` crate.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+    time::Duration,
+};
 
 use actor_core::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, MethodInfo};
 use actor_wire::runtime;
@@ -10,6 +14,7 @@ use metrics::{
 
 use super::{
     health::problems,
+    overload::count_overloaded,
     snapshot::{Inspection, running_by_type},
 };
 #[cfg(feature = "entities")]
@@ -30,7 +35,7 @@ impl Node {
     /// |---|---|---|
     /// | `rpc.server.call.duration`, `rpc.client.call.duration` | `rpc.system.name`, `rpc.method`, and `error.type` for failed calls | histograms, in seconds |
     /// | `rpc.server.call.failures`, `rpc.client.call.failures` | `rpc.system.name`, `rpc.method` | counters |
-    /// | `actor.running` | `actor.type` | a gauge |
+    /// | `actor.running`, `actor.overloaded` | `actor.type` | gauges |
     /// | `actor.dead_letters` | | a counter |
     /// | `actor.late_replies` | | a counter |
     /// | `actor.node.problems` | `kind` | a gauge: see [`health`](Self::health) |
@@ -51,7 +56,14 @@ impl Node {
 /// Registers the unit and the description of each metric with the exporter.
 fn describe() {
     let calls = [Metric::SERVED, Metric::CALLED, Metric::SERVED_FAILED, Metric::CALLED_FAILED];
-    let node = [Metric::RUNNING, Metric::DEAD_LETTERS, Metric::LATE_REPLIES, Metric::PROBLEMS, Metric::READY];
+    let node = [
+        Metric::RUNNING,
+        Metric::OVERLOADED,
+        Metric::DEAD_LETTERS,
+        Metric::LATE_REPLIES,
+        Metric::PROBLEMS,
+        Metric::READY,
+    ];
     let gateway = [Metric::SOCKETS, Metric::SUBSCRIBERS, Metric::REFUSALS];
     let entities = [Metric::LOADED, Metric::STORE_TIME, Metric::STORE_ERRORS];
     for Metric(name, kind, help) in [&calls[..], &node, &gateway, &entities].concat() {
@@ -66,6 +78,8 @@ fn describe() {
 async fn publish(inner: Arc<Inner>, period: Duration) {
     // The node counts totals, and an exporter takes single latencies. So keep what each histogram has got already.
     let mut published = HashMap::<_, [u64; LATENCY_BUCKETS]>::new();
+    // An exporter keeps the last value of a gauge, so these types have to fall to zero.
+    let mut once_overloaded = BTreeSet::new();
     loop {
         for totals in inner.statistics.methods() {
             let (_, name) = names(totals.side);
@@ -103,6 +117,12 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
         gauge!(Metric::READY.0).set(u8::from(is_ready));
         for (actor_type, running) in running_by_type(&inner).await {
             gauge!(Metric::RUNNING.0, "actor.type" => actor_type).set(running as f64);
+        }
+        let overloaded = count_overloaded(&inner);
+        once_overloaded.extend(overloaded.keys().copied());
+        for actor_type in &once_overloaded {
+            let count = overloaded.get(actor_type).copied().unwrap_or(0);
+            gauge!(Metric::OVERLOADED.0, "actor.type" => *actor_type).set(count as f64);
         }
         counter!(Metric::DEAD_LETTERS.0).absolute(inner.dead_letter_count());
         counter!(Metric::LATE_REPLIES.0).absolute(inner.statistics.late_replies());

@@ -5,6 +5,7 @@ mod gateway;
 pub(crate) mod health;
 #[cfg(feature = "metrics")]
 pub(crate) mod metrics;
+pub(crate) mod overload;
 pub(crate) mod snapshot;
 
 use self::{
