@@ -150,7 +150,12 @@ impl Failure {
                 Outcome::Executed => Code::Internal,
             },
         };
-        Self { outcome, name: name_of_cursor_error(error), ..Self::new(code, error) }
+        let failure = Self { outcome, name: name_of_cursor_error(error), ..Self::new(code, error) };
+        match error {
+            // The end of an overload cannot be known, so this is the shortest pause that the header can ask for.
+            SystemError::Overloaded { .. } => failure.with_header(header::RETRY_AFTER, "1"),
+            _ => failure,
+        }
     }
 
     pub(crate) fn named(self, name: &'static str) -> Self {
@@ -162,6 +167,7 @@ impl Failure {
     }
 
     pub(crate) fn with_header(mut self, name: HeaderName, value: &'static str) -> Self {
+        self.headers.retain(|(known, _)| *known != name);
         self.headers.push((name, HeaderValue::from_static(value)));
         self
     }
