@@ -152,10 +152,14 @@ impl Failure {
         };
         let failure = Self { outcome, name: name_of_cursor_error(error), ..Self::new(code, error) };
         match error {
-            // The end of an overload cannot be known, so this is the shortest pause that the header can ask for.
-            SystemError::Overloaded { .. } => failure.with_header(header::RETRY_AFTER, "1"),
+            SystemError::Overloaded { .. } => failure.retry_soon(),
             _ => failure,
         }
+    }
+
+    /// Asks the client to pause. The end of an overload cannot be known, so this is the shortest pause that the header allows.
+    pub(crate) fn retry_soon(self) -> Self {
+        self.with_header(header::RETRY_AFTER, "1")
     }
 
     pub(crate) fn named(self, name: &'static str) -> Self {

@@ -81,7 +81,7 @@ impl Shared {
         if is_stream {
             self.stream_permit()
         } else {
-            take_permit(&self.requests, self.settings.requests_max, "requests")
+            take_permit(&self.requests, self.settings.requests_max, "requests").map_err(Failure::retry_soon)
         }
     }
 

@@ -23,7 +23,7 @@ impl UserCalls {
         let user = Arc::<str>::from(user);
         if counts.get(&user).copied().unwrap_or(0) >= limit {
             let why = format!("the user has {limit} calls already (see `Gateway::requests_per_user_max`)");
-            return Err(Failure::new(Code::ResourceExhausted, why));
+            return Err(Failure::new(Code::ResourceExhausted, why).retry_soon());
         }
         *counts.entry(user.clone()).or_default() += 1;
         Ok(UserCall(self.clone(), user))
