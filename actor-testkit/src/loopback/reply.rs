@@ -23,13 +23,20 @@ pub enum Answer {
 pub struct LoopbackReply<Q = Postcard> {
     method: Box<str>,
     waiting: Option<oneshot::Sender<Answer>>,
+    kind: RequestKind,
     requirement: PhantomData<fn() -> Q>,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum RequestKind {
+    Call,
+    OneWay,
+}
+
 impl<Q> LoopbackReply<Q> {
-    pub(super) fn new(method: &str) -> (Self, oneshot::Receiver<Answer>) {
+    pub(super) fn new(method: &str, kind: RequestKind) -> (Self, oneshot::Receiver<Answer>) {
         let (waiting, answer) = oneshot::channel();
-        (Self { method: method.into(), waiting: Some(waiting), requirement: PhantomData }, answer)
+        (Self { method: method.into(), waiting: Some(waiting), kind, requirement: PhantomData }, answer)
     }
 
     /// Encodes a value and sends it as the answer that `make` builds. If encoding fails, the caller gets `BadReply`.
@@ -75,6 +82,10 @@ impl<Q: 'static> ResultHandler for LoopbackReply<Q> {
 
     fn on_failure(mut self, error: SystemError) {
         self.answer(Answer::Failed(error));
+    }
+
+    fn is_one_way(&self) -> bool {
+        self.kind == RequestKind::OneWay
     }
 }
 

@@ -23,7 +23,7 @@ use super::{
     LoopbackDecoder, LoopbackEncoder, LoopbackReply,
     invocation::all_read,
     observed::{Observed, Observer},
-    reply::Answer,
+    reply::{Answer, RequestKind},
 };
 
 /// An actor system in one process that treats every actor as remote.
@@ -230,7 +230,7 @@ impl<Q: 'static> ActorSystem for LoopbackSystem<Q> {
         invocation: LoopbackEncoder<Q>,
         call: RemoteCall,
     ) -> Result<R::Value, CallError<R::Error>> {
-        let pending = deliver(self, target, method, invocation, &call).map_err(CallError::System)?;
+        let pending = deliver(self, target, method, invocation, &call, RequestKind::Call).map_err(CallError::System)?;
         let answer = pending.answer(self, &call).await.map_err(CallError::System)?;
         let context = DecodeContext::new(self.unguarded());
         let decoded = match answer {
@@ -257,7 +257,7 @@ impl<Q: 'static> ActorSystem for LoopbackSystem<Q> {
         invocation: LoopbackEncoder<Q>,
         call: RemoteCall,
     ) -> Result<(), SystemError> {
-        let answer = deliver(self, target, method, invocation, &call)?.detach();
+        let answer = deliver(self, target, method, invocation, &call, RequestKind::OneWay)?.detach();
         let system = self.unguarded();
         let actor = target.to_string();
         let watching = Box::pin(async move {
@@ -339,6 +339,7 @@ fn deliver<Q: 'static>(
     method: &'static MethodInfo,
     invocation: LoopbackEncoder<Q>,
     call: &RemoteCall,
+    kind: RequestKind,
 ) -> Result<DeliveredCall, SystemError> {
     if let Some(error) = &invocation.failed {
         return Err(SystemError::Unencodable { method: method.name().into(), why: error.to_string().into() });
@@ -356,7 +357,7 @@ fn deliver<Q: 'static>(
     incoming.parent = call.parent.as_ref().and_then(|parent| CallScope::from_links(parent.to_links(), None));
     incoming.trace = call.trace;
     let decoder = LoopbackDecoder::new(body, DecodeContext::new(system.unguarded()));
-    let (reply, answer) = LoopbackReply::new(method.name());
+    let (reply, answer) = LoopbackReply::new(method.name(), kind);
     let cancel = execute_distributed_target(&actor, method.name(), decoder, reply, incoming);
     Ok(DeliveredCall { answer, cancel })
 }
@@ -370,7 +371,7 @@ async fn deliver_raw<Q: 'static>(
 ) -> Answer {
     let call = RemoteCall::new(system.settings().call_timeout);
     let decoder = LoopbackDecoder::new(arguments, DecodeContext::new(system.unguarded()));
-    let (reply, answer) = LoopbackReply::new(method.name());
+    let (reply, answer) = LoopbackReply::new(method.name(), RequestKind::Call);
     let cancel = actor.execute(method, decoder, reply, IncomingCall::new(call.timeout));
     DeliveredCall { answer, cancel }.answer(system, &call).await.unwrap_or_else(Answer::Failed)
 }

@@ -130,6 +130,10 @@ impl ResultHandler for JsonReply {
     fn on_failure(mut self, error: SystemError) {
         self.failed(error);
     }
+
+    fn is_one_way(&self) -> bool {
+        self.asker.is_none()
+    }
 }
 
 impl Drop for JsonReply {
