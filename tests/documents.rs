@@ -11,6 +11,7 @@ pages! {
     calls: "../docs/calls.md";
     coming_from: "../docs/coming-from.md";
     connections: "../docs/connections.md";
+    load: "../docs/load.md";
     the_macro: "../docs/macro.md";
     protocols: "../docs/protocols.md";
     start: "../docs/start.md";
@@ -90,4 +91,7 @@ pages! {
 #[doc = include_str!("../actor-transport/src/examples/shutdown.md")]
 #[doc = include_str!("../actor-transport/src/examples/spawn_on.md")]
 #[doc = include_str!("../actor-transport/src/examples/address.md")]
+#[doc = include_str!("../actor-core/src/examples/child_with.md")]
+#[doc = include_str!("../actor-core/src/examples/concurrency.md")]
+#[doc = include_str!("../actor-transport/src/examples/spawn_pool_with.md")]
 struct Items;

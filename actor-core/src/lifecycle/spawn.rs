@@ -165,21 +165,7 @@ impl<A: ?Sized + Callable> Context<A> {
     /// # Panics
     /// If the options have [`supervised`](SpawnOptions::supervised).
     ///
-    /// # Examples
-    /// ```
-    /// # use distributed_actor::{ActorRef, Context, Overflow, SpawnOptions, distributed_actor};
-    /// # struct Screen;
-    /// # #[distributed_actor]
-    /// # impl Screen {}
-    /// # struct Game;
-    /// #[distributed_actor]
-    /// impl Game {
-    ///     #[distributed]
-    ///     fn open_screen(&self, #[ctx] ctx: &Context<Self>) -> ActorRef<Screen> {
-    ///         ctx.spawn_with(Screen, SpawnOptions::new().mailbox(1).overflow(Overflow::DropOldest))
-    ///     }
-    /// }
-    /// ```
+    #[doc = include_str!("../examples/child_with.md")]
     #[track_caller]
     pub fn spawn_with<B: DistributedActor<System = A::System>>(
         &self,

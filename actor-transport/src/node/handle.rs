@@ -170,17 +170,7 @@ impl Node {
     /// # Panics
     /// If `workers` is 0, if the options have `supervised`, or if they have `concurrency` and a method has `when`.
     ///
-    /// # Examples
-    /// ```
-    /// # use distributed_actor::{Node, Overflow, SpawnOptions, distributed_actor};
-    /// # struct Resizer;
-    /// # #[distributed_actor]
-    /// # impl Resizer {}
-    /// # fn example(node: &Node) {
-    /// let options = SpawnOptions::new().mailbox(16).overflow(Overflow::Reject);
-    /// let resizers = node.spawn_pool_with(4, || Resizer, options);
-    /// # }
-    /// ```
+    #[cfg_attr(not(doctest), doc = include_str!("../examples/spawn_pool_with.md"))]
     #[must_use = "a pool ends when the last reference to it is dropped; `retain` keeps it without one"]
     #[track_caller]
     pub fn spawn_pool_with<A: DistributedActor<System = Self>>(
