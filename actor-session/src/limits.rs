@@ -139,7 +139,7 @@ pub struct Limits {
     /// Without this limit, an overloaded actor refuses calls after half of their time. Set it for faster replies under overload, or
     /// if callers leave long before their deadlines. It also refuses the end of a long batch, and calls that wait for an actor's start.
     ///
-    /// It does not apply to one-way messages, posts, `urgent` calls, and calls that `when` has set aside.
+    /// It does not apply to one-way messages, posts, live values, `urgent` calls, and calls that `when` has set aside.
     pub queue_time_max: Duration,
     /// Maximum number of links of one actor, including those that other actors have made. Default: 65,536.
     pub links_per_actor_max: u32,

@@ -251,7 +251,8 @@ impl<S> Child<S> {
 
     /// Sets the options of the child's actor or pool, such as its mailbox. They hold across restarts.
     ///
-    /// The child fails to start if it is no `A`, or runs on another node. A dispatcher in the options goes before any other.
+    /// The child fails to start if its actor has another type than `A`, or runs on another node. A dispatcher in the options
+    /// takes precedence over the supervisor's and the child's.
     ///
     /// # Examples
     /// ```

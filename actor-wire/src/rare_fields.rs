@@ -23,6 +23,9 @@ pub struct RareFields {
     pub once: Option<OnceId>,
     /// `true` for a call from a gateway. Its arguments are tokens of JSON, and its result has to be, too.
     pub is_json: bool,
+    /// `true` for the call by which a subscription reads an entity. An overloaded entity does not refuse it: it is repeated until
+    /// it has run, and so would only lose its place in the queue.
+    pub is_live: bool,
 }
 
 impl RareFields {

@@ -65,6 +65,12 @@ impl Header {
         self.rare.as_ref().is_some_and(|rare| rare.is_json)
     }
 
+    /// Returns `true` for the call by which a subscription reads an entity.
+    #[inline]
+    pub(crate) fn is_live(&self) -> bool {
+        self.rare.as_ref().is_some_and(|rare| rare.is_live)
+    }
+
     /// Reads or changes the rare fields.
     pub fn with_rare<R>(&mut self, change: impl FnOnce(&mut RareFields) -> R) -> R {
         let result = change(Arc::make_mut(self.rare.get_or_insert_default()));

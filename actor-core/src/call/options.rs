@@ -123,6 +123,11 @@ impl CallOptions {
         Self { timeout: Some(timeout), extras }
     }
 
+    /// Marks the call by which a subscription reads an entity.
+    pub(crate) fn mark_live(&mut self) {
+        self.extras.get_or_insert_default().rare.is_live = true;
+    }
+
     /// Makes the header, from the clock and the current scope.
     pub(crate) fn open(&self, system: &impl ActorSystem) -> Result<Header, SystemError> {
         self.open_within(system, self.timeout_on(system.settings()))

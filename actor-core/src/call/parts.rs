@@ -6,6 +6,8 @@ use std::{
     time::Duration,
 };
 
+use actor_wire::Instant;
+
 use super::{
     header::Header,
     reply_cell::ReplyReceiver,
@@ -24,8 +26,10 @@ pub(crate) struct CallParts {
     /// `true` if the caller is a task of this process.
     pub(crate) is_local: bool,
     /// `true` if the call is refused when it has waited too long: see `cell/overload/`. That holds for calls with a waiting caller,
-    /// except for urgent ones, posts, and those that were set aside for their condition.
+    /// except for urgent ones, posts, those of subscriptions, and those that were set aside for their condition.
     pub(crate) may_be_shed: bool,
+    /// When the call was queued, if its header does not tell: it has no deadline, or may be a repetition.
+    pub(crate) arrived: Option<Instant>,
     /// `true` if the actor limits its concurrency, and one of its running calls waits for this one, which so needs no place.
     pub(crate) is_nested: bool,
     /// The caller's span.

@@ -73,7 +73,7 @@ impl<S: ActorSystem> PendingReply<S> {
         let cancel = cancel_token(actor, &header, method, delegates);
         let reply =
             Self { cell: cell.clone(), deadline: header.deadline, timeout: header.timeout, cancel: cancel.clone() };
-        let may_be_shed = !method.is_urgent();
+        let may_be_shed = !method.is_urgent() && !header.is_live();
         (
             reply,
             Box::new(CallParts {

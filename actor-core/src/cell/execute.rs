@@ -196,9 +196,11 @@ fn serve<S: ActorSystem>(
             once.hide_panic_text();
         }
     }
-    let is_one_way = caller.handler.as_ref().is_some_and(ResultHandler::is_one_way);
+    // Other systems need not mark their messages, most of which have no deadline.
+    let is_unmarked = header.deadline.is_none() && cell.system.internals().is_none();
+    let is_one_way = is_unmarked || caller.handler.as_ref().is_some_and(ResultHandler::is_one_way);
     let is_post = once.as_ref().is_some_and(|once| once.is_post);
-    let may_be_shed = header.deadline.is_some() && !is_one_way && !is_post && !info.is_urgent();
+    let may_be_shed = !is_one_way && !is_post && !header.is_live() && !info.is_urgent();
     let (receiver, mut parts) = caller.wait_for(header, once);
     parts.may_be_shed = may_be_shed;
     let mode = EnqueueMode { inline: inline && caller.cancel.is_some(), ..EnqueueMode::QUEUED };

@@ -129,7 +129,7 @@ impl RunningJob {
         time: Option<Instant>,
     ) -> bool {
         let mut call = job.call.take();
-        if call.as_ref().is_some_and(|call| call.header.deadline.is_some()) {
+        if call.as_ref().is_some_and(|call| call.header.deadline.is_some() || call.arrived.is_some()) {
             self.began = Some(time.unwrap_or_else(now));
         }
         let began_late = call.as_ref().zip(self.began).is_some_and(|(call, now)| is_late(&call.header, now));

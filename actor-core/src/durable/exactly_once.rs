@@ -280,7 +280,6 @@ async fn repeat_untyped<S: ActorSystem>(
     let mut first_run = None;
     // The latest failure of the store. It is reported if the time runs out.
     let mut of_store = None;
-    let mut next_attempt = Attempt::First;
     loop {
         let begun = now();
         let on_calendar = calendar_time();
@@ -289,7 +288,7 @@ async fn repeat_untyped<S: ActorSystem>(
             return Err(SystemError::Deadline { after: REPEAT_TIME_MAX, outcome: Outcome::Unknown }.into());
         }
         let ended = if callee.local().is_some() {
-            call_here(repeated, method, system, pending.id(), header.clone(), next_attempt).await
+            call_here(repeated, method, system, pending.id(), header.clone()).await
         } else {
             let call = repeated.call();
             let encoder = record_with(system, id, info, &mut |encoder| call.record(encoder))?;
@@ -300,7 +299,6 @@ async fn repeat_untyped<S: ActorSystem>(
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
         let Err(error) = ended else { return Ok(()) };
-        next_attempt = Attempt::Repeated;
         if first_run.is_none() && error.outcome() != Outcome::NotExecuted {
             first_run = Some(on_calendar);
             deadline = deadline.min(begun + REPEAT_TIME_MAX);
@@ -401,12 +399,6 @@ fn is_transient<F: SystemFailure>(error: &F) -> bool {
     }
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Attempt {
-    First,
-    Repeated,
-}
-
 /// Calls an actor of this system. The result is encoded, so that the actor can store it.
 async fn call_here<S: ActorSystem>(
     repeated: &mut dyn Repeatable<S>,
@@ -414,7 +406,6 @@ async fn call_here<S: ActorSystem>(
     system: &S,
     id: OnceId,
     header: Header,
-    attempt: Attempt,
 ) -> Result<(), S::Error> {
     let deadline = header.end();
     let timeout = header.timeout;
@@ -425,10 +416,7 @@ async fn call_here<S: ActorSystem>(
     let mut parts = CallParts::of_call(once.clone(), header);
     parts.once = Some(once.clone());
     parts.may_be_shed = !method.info().is_urgent();
-    // The wait of each attempt counts from its own arrival.
-    if attempt == Attempt::Repeated {
-        parts.header.timeout = deadline.saturating_duration_since(now());
-    }
+    parts.arrived = Some(now());
     repeated.enqueue_copy(once.clone(), parts)?;
     let mut expiry = system.sleep_until(deadline);
     let result = poll_fn(|cx| match cell.poll(cx.waker()) {

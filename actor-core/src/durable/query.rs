@@ -225,6 +225,7 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
         Box::pin(async move {
             let (target, args) = parts.map_err(CallError::System)?;
             let mut call = target.call::<M>(args);
+            call.options.mark_live();
             poll_fn(|cx| within(&mut frame, || Pin::new(&mut call).poll(cx))).await
         })
     }

@@ -76,9 +76,12 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
     /// Set it to what the methods can really do at once, such as the number of database connections or of cores. Calls
     /// then wait where the actor sees them, so that it can refuse the excess under overload.
     ///
-    /// One-way messages, timers and `urgent` calls need a place, too. A call for which one of the running calls waits needs
-    /// none, even if it comes through other actors or nodes. A place is free when its method returns, so it does not cover a
-    /// returned stream or a delegated reply.
+    /// - One-way messages, timers and `urgent` calls need a place, too.
+    /// - A place is free when its method returns, so it does not cover a returned stream or a delegated reply.
+    /// - A running method may call its own server, also through other actors or nodes. Such calls need no place, however many they
+    ///   are. In a pool they still need a free worker. A task that the method has spawned counts as any other caller.
+    /// - **Two servers that call each other can fill all their places with calls that wait for the other one.** Those calls
+    ///   then fail at their deadlines. Limit only one of the two.
     ///
     /// This is only a limit: any other actor still runs one method at a time.
     ///

@@ -2,7 +2,9 @@
 
 use std::{borrow::Cow, net::SocketAddr, sync::Arc, time::Duration};
 
-use actor_core::{__json::stable_hash, CallScope, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat, TraceParent};
+use actor_core::{
+    __json::stable_hash, CallScope, Header, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat, TraceParent,
+};
 use actor_transport::NamedActor;
 use axum::http::{Extensions, HeaderMap};
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
@@ -51,6 +53,8 @@ pub(crate) struct Options {
     pub(crate) style: Style,
     /// `true` if the method takes a stream. It runs for as long as the stream does.
     pub(crate) reads_stream: bool,
+    /// `true` for the call that reads a live value for its subscribers.
+    is_live: bool,
 }
 
 /// The method that a request is for.
@@ -128,6 +132,7 @@ impl Options {
             lease: None,
             style: shared.settings.style,
             reads_stream: false,
+            is_live: false,
         }
     }
 
@@ -233,7 +238,11 @@ impl Options {
         }
         self.address.set_port(0);
         self.metadata.sort();
-        let mut options = Self { style: self.style, ..Self::new(shared, &Client::new(shared.node.id(), self.address)) };
+        let mut options = Self {
+            style: self.style,
+            is_live: true,
+            ..Self::new(shared, &Client::new(shared.node.id(), self.address))
+        };
         for (key, value) in &self.metadata {
             options.set_metadata(key, value)?;
         }
@@ -248,7 +257,11 @@ impl Options {
     }
 
     pub(crate) fn to_call(&self, shared: &Shared) -> IncomingCall {
-        let mut call = IncomingCall::new(self.timeout(shared));
+        let mut header = Header::new(self.timeout(shared));
+        if self.is_live {
+            header.with_rare(|rare| rare.is_live = true);
+        }
+        let mut call = IncomingCall::of(header);
         call.trace = self.trace;
         call.parent = Some(self.scope.clone());
         call.repeat = self.repeat.map(Box::new);

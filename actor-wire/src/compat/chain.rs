@@ -1,7 +1,7 @@
 //! The options of a call that travel in its chain of calls (`docs/protocol.md`, section 5).
 //!
-//! A chain is a list of links. Links that stand for no call follow those of the calls: the metadata, the id of a call
-//! that takes effect once, and the mark of a call in JSON, in this order.
+//! A chain is a list of links. Links that stand for no call follow those of the calls: the metadata, the mark of a
+//! subscription's call, the id of a call that takes effect once, and the mark of a call in JSON, in this order.
 //!
 //! A credential stands before the list, behind a byte 0. An empty list is that byte alone, so more bytes behind a 0 are no
 //! chain of an earlier release. The session removes the credential for a peer that does not expect one.
@@ -15,6 +15,8 @@ const METADATA: &str = "metadata ";
 /// The methods of the other links that stand for no call.
 const ONCE: &str = "exactly once";
 const JSON: &str = "json";
+/// Earlier releases take this one for metadata that no method reads.
+const LIVE: &str = "metadata distributed_actor.live";
 const POSTED: &str = "posted call";
 
 /// One call of a chain, in the form that is sent to other nodes.
@@ -33,6 +35,9 @@ pub struct ChainLink {
 #[must_use]
 pub fn encode_chain(mut parent: Option<Vec<ChainLink>>, rare: &RareFields) -> Vec<u8> {
     let mut add = |link| parent.get_or_insert_default().push(link);
+    if rare.is_live {
+        add(link(0, String::new(), LIVE.into()));
+    }
     if let Some(once) = rare.once {
         add(once.to_link());
     }
@@ -63,6 +68,7 @@ pub fn decode_chain(chain: &[u8], rare: &mut RareFields) -> Result<Vec<ChainLink
     rare.credential = credential.and_then(|secret| str::from_utf8(secret).ok()).map(Credential::new);
     rare.is_json = links.pop_if(|link| link.method == JSON).is_some();
     rare.once = OnceId::take_from(&mut links);
+    rare.is_live = links.pop_if(|link| link.method == LIVE).is_some();
     Ok(links)
 }
 
@@ -152,7 +158,8 @@ mod tests {
     #[test]
     fn a_chain_has_the_bytes_that_released_nodes_send() {
         let once = Some(OnceId { caller: 3, number: 5, oldest: 4 });
-        let rare = RareFields { credential: Some(Credential::new("key")), once, is_json: true, trace: None };
+        let rare =
+            RareFields { credential: Some(Credential::new("key")), once, is_json: true, ..RareFields::default() };
         let links = b"\x04\x07\x01a\x01m\x00\x05north\x0fmetadata tenant\x03\x035 4\x0cexactly once\x00\x00\x04json";
         let chain = encode_chain(Some(calls()), &rare);
         assert_eq!(chain, [&b"\x00\x03\x00key"[..], links].concat());
@@ -161,18 +168,19 @@ mod tests {
 
     #[test]
     fn each_set_of_options_is_read_as_it_was_written() {
-        for bits in 0..24 {
+        for bits in 0..48 {
             let written = RareFields {
                 is_json: bits & 1 != 0,
+                is_live: bits & 8 != 0,
                 once: (bits & 2 != 0).then_some(OnceId { caller: 1, number: 2, oldest: 1 }),
-                credential: [None, Some(""), Some(&*"\0".repeat(300))][bits / 8].map(Credential::new),
+                credential: [None, Some(""), Some(&*"\0".repeat(300))][bits / 16].map(Credential::new),
                 trace: None,
             };
             let parent = (bits & 4 != 0).then(calls);
             let chain = encode_chain(parent.clone(), &written);
             let mut read = RareFields::default();
             assert_eq!(decode_chain(&chain, &mut read).unwrap(), parent.unwrap_or_default());
-            assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 8, bits == 0));
+            assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 16, bits == 0));
             assert_eq!(read, written);
         }
     }

@@ -83,11 +83,14 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Notes that a call arrives. It must not be queued yet, or it would seem to have waited all along.
-    pub(super) fn note_arrival(&self, call: &CallParts) -> Option<TimedCall> {
+    pub(super) fn note_arrival(&self, call: &mut CallParts) -> Option<TimedCall> {
         if !call.may_be_shed || !self.limits_waits() {
             return None;
         }
-        let arrival = Arrival::of(&call.header)?;
+        if call.header.deadline.is_none() {
+            call.arrived = Some(now());
+        }
+        let arrival = Arrival::of(call)?;
         let is_behind =
             self.mailbox.is_overloaded() && self.overload_at(now()).episode.as_mut().is_some_and(Episode::note_arrival);
         let late_at = if is_behind { arrival.late_at() } else { None };
@@ -166,7 +169,7 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn check_wait(&self, call: &CallParts, now: Instant) -> Option<SystemError> {
         let front = self.front();
         let queue = front.as_deref().unwrap_or(self);
-        let arrival = Arrival::of(&call.header)?;
+        let arrival = Arrival::of(call)?;
         if !queue.mailbox.is_overloaded() && !self.is_beyond_limit(arrival, now) {
             return None;
         }
@@ -181,7 +184,7 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn end_late_call(&self, call: &CallParts) {
         let now = now();
         let is_cancelled = call.cancel.as_ref().is_some_and(CancelToken::is_cancelled);
-        if let Some(arrival) = Arrival::of(&call.header)
+        if let Some(arrival) = Arrival::of(call)
             && arrival.is_missed(now, is_cancelled)
         {
             let front = self.front();

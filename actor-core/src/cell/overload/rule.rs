@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use actor_wire::{FOR_EVER, Instant, later};
 
-use crate::call::header::Header;
+use crate::call::{header::Header, parts::CallParts};
 
 /// An overload lasts at least this long after a refusal. With short deadlines the queue is short, too, and often runs empty by
 /// chance. Each time, further calls would have to miss their deadlines to show that the overload goes on.
@@ -23,12 +23,14 @@ pub(super) struct Arrival {
 }
 
 impl Arrival {
-    pub(super) fn of(header: &Header) -> Option<Self> {
-        let at = header.deadline?.checked_sub(header.timeout)?;
-        Some(Self { at, timeout: header.timeout })
+    pub(super) fn of(call: &CallParts) -> Option<Self> {
+        let Header { deadline, timeout, .. } = call.header;
+        let Some(at) = call.arrived else { return Some(Self { at: deadline?.checked_sub(timeout)?, timeout }) };
+        let timeout = deadline.map_or(FOR_EVER, |deadline| deadline.saturating_duration_since(at));
+        Some(Self { at, timeout })
     }
 
-    /// Returns when the call becomes late. A call without a time limit never does, although it has a deadline in a century.
+    /// Returns when the call becomes late. A call without a time limit never does, although it may have a deadline in a century.
     pub(super) fn late_at(self) -> Option<Instant> {
         if self.timeout < FOR_EVER / 2 { Some(later(self.at, self.timeout / 2)) } else { None }
     }

@@ -26,8 +26,7 @@ pub(super) fn overload_problems(inner: &Inner) -> Vec<Problem> {
             (None, Some(names)) => format!("actor {id} ({})", names.join(", ")),
             (None, None) => format!("actor {id}"),
         };
-        messages
-            .push(format!("{actor} of type `{type_name}` is overloaded: it gets more calls than it can serve in time"));
+        messages.push(format!("{actor} of type `{type_name}` is overloaded: it cannot serve its calls in time"));
     }
     if actors.len() > NAMED_MAX {
         messages.push(format!("{} actors are overloaded in all", actors.len()));
