@@ -1,4 +1,4 @@
-//! Supervisors work on the system of `docs/writing-an-actor-system.md`.
+//! Supervisors and the refusals under overload work on the system of `docs/writing-an-actor-system.md`.
 
 #![allow(dead_code, reason = "the guide's `main` runs in the tests of the testkit")]
 
@@ -62,4 +62,39 @@ async fn a_supervisor_restarts_its_child_and_stops_it_in_a_shutdown() {
     assert_eq!(remote.add(1).await, Ok(1));
     near.shutdown().await;
     assert_eq!(*stops.lock().unwrap(), [1]);
+}
+
+#[derive(Clone)]
+struct Sleeper;
+
+#[distributed_actor(system = Station)]
+impl Sleeper {
+    #[distributed]
+    async fn work(&self, ms: u32) {
+        tokio::time::sleep(Duration::from_millis(ms.into())).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_overloaded_server_keeps_its_goodput_on_another_actor_system() {
+    use distributed_actor::{SpawnOptions, system};
+
+    use crate::overload::traffic::{CAPACITY, goodput, not_executed, offer, outcome};
+
+    let second = Duration::from_secs(1);
+    let hub = Arc::default();
+    let here = Station::join(&hub);
+    let there = Station::join(&hub);
+    let pool = system::spawn_pool(&there, 2, || Sleeper);
+    let cloned = system::spawn_cloned_with(&there, Sleeper, SpawnOptions::new().concurrency(2));
+    for (server, places) in [(system::spawn(&there, Sleeper), 1), (pool, 2), (cloned, 2)] {
+        let remote = ActorRef::<Sleeper>::resolve(&here, *server.id()).unwrap();
+        let records = offer(1, &[(10 * second, 3.0 * CAPACITY * places as f64)], |_, ms| {
+            let remote = remote.clone();
+            async move { remote.work(ms).timeout(second).await.map_err(outcome) }
+        })
+        .await;
+        assert!(goodput(&records, second..10 * second, places) >= 0.9);
+        assert!(not_executed(&records) >= 0.9);
+    }
 }

@@ -36,6 +36,7 @@ mod limits;
 mod macro_errors;
 mod moving_entities;
 mod nats;
+mod overload;
 mod owned_resources;
 mod peer;
 mod processes;

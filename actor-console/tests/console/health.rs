@@ -4,8 +4,9 @@ use std::{env, net::TcpListener, process::Stdio, time::Duration};
 
 use actor_console::Console;
 use distributed_actor::{
-    Address, BoxFuture, Gateway, Node, SystemError,
+    Address, BoxFuture, Gateway, Node, Overflow, SpawnOptions, SystemError,
     cluster::{Discovery, Registry},
+    distributed_actor,
     entities::Entities,
     health::ProblemKind,
     security::DevelopmentCa,
@@ -310,4 +311,38 @@ fn a_rolling_restart_logs_no_warning() {
         }
         assert_eq!([log.lines(&["WARN"]), log.lines(&["ERROR"])].concat(), [""; 0]);
     });
+}
+
+struct Busy;
+
+#[distributed_actor]
+impl Busy {
+    #[distributed]
+    async fn hang(&self) {
+        std::future::pending::<()>().await;
+    }
+}
+
+#[tokio::test]
+async fn an_overloaded_actor_shows_in_the_report_and_the_metrics_of_a_ready_node() {
+    let node = listening("alpha").start().await.unwrap();
+    let console = Console::serve(&node, "127.0.0.1:0").await.unwrap();
+    let busy = node.spawn_with(Busy, SpawnOptions::new().mailbox(1).overflow(Overflow::Reject));
+    let look = async {
+        busy.hang().await.unwrap_err();
+        let metrics = get(console.address(), "/metrics").await.body;
+        assert!(metrics.contains(r#"actor_overloaded{actor_type="console::health::Busy"} 1"#), "{metrics}");
+        let report = get(console.address(), "/api/cluster").await.body;
+        assert!(
+            report.contains(&format!("actor {} of type `console::health::Busy` is overloaded", busy.id())),
+            "{report}"
+        );
+        assert_eq!(probe(&node).await, (200, "ready".into()));
+    };
+    busy.hang().send().unwrap();
+    tokio::select! {
+        biased;
+        queued = busy.hang().timeout(IN_THE_END) => panic!("{queued:?}"),
+        () = look => {}
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use distributed_actor::{ActorRef, Node, distributed_actor, snapshot::Histogram};
+use distributed_actor::{ActorRef, Node, Overflow, SpawnOptions, distributed_actor, snapshot::Histogram};
 use metrics_exporter_prometheus::PrometheusBuilder;
 
 struct Till;
@@ -12,6 +12,11 @@ impl Till {
     #[distributed]
     fn pay(&mut self, cents: u32) -> Result<u32, String> {
         if cents == 0 { Err("nothing to pay".into()) } else { Ok(cents) }
+    }
+
+    #[distributed]
+    async fn count_cash(&mut self) {
+        tokio::time::sleep(Duration::from_secs(60)).await;
     }
 }
 
@@ -60,4 +65,12 @@ async fn an_exporter_receives_the_calls_of_both_sides_and_the_running_actors() {
     ] {
         assert!(text.lines().any(|found| found == line), "{line}\n\nis missing in\n\n{text}");
     }
+
+    // An overloaded actor shows by its type, until its calls end.
+    let busy = server.spawn_with(Till, SpawnOptions::new().mailbox(1).overflow(Overflow::Reject));
+    let gauge = r#"actor_overloaded{actor_type="telemetry::metrics::Till"}"#;
+    let _ = tokio::join!(busy.count_cash(), busy.count_cash(), busy.count_cash());
+    assert!(exporter.render().contains(&format!("{gauge} 1")));
+    tokio::time::sleep(Duration::from_secs(11)).await;
+    assert!(exporter.render().contains(&format!("{gauge} 0")));
 }
