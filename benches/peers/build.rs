@@ -1,6 +1,6 @@
 //! What tonic's users have generated: the clients and the servers of services.
 
-#[cfg(any(feature = "rpc", feature = "streams", feature = "gateway"))]
+#[cfg(any(feature = "rpc", feature = "streams", feature = "gateway", feature = "overload"))]
 fn main() {
     use tonic_build::manual::{Builder, Method, Service};
 
@@ -44,8 +44,13 @@ fn main() {
         let hello = method("hello", "Hello", "crate::HelloRequest", "crate::HelloResponse").build();
         services.push(Service::builder().package("greeter").name("Greeter").method(hello).build());
     }
+    if cfg!(feature = "overload") {
+        let number = "crate::tonic::Number";
+        let compute = method("compute", "Compute", number, number).build();
+        services.push(Service::builder().package("peers").name("Computer").method(compute).build());
+    }
     Builder::new().compile(&services);
 }
 
-#[cfg(not(any(feature = "rpc", feature = "streams", feature = "gateway")))]
+#[cfg(not(any(feature = "rpc", feature = "streams", feature = "gateway", feature = "overload")))]
 fn main() {}

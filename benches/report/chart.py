@@ -52,10 +52,13 @@ def picture(panels: list[Panel], width: int, legend: str = "") -> str:
             parts.append(text(x + LABEL + length + 5, y + 11, "figure", digits(figure)))
             y += LINE
         bottoms[side] = y + 26
-    height = max(bottoms) - 14
+    return frame(parts, width, max(bottoms) - 14, STYLE)
+
+
+def frame(parts: list[str], width: int, height: int, style: str) -> str:
     head = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="11">'
     paper = f'<rect width="{width}" height="{height}" rx="8" class="paper"/>'
-    return "\n".join([head, f"<style>{STYLE}</style>", paper, *parts, "</svg>\n"])
+    return "\n".join([head, f"<style>{style}</style>", paper, *parts, "</svg>\n"])
 
 
 def text(x: int, y: int, kind: str, content: str) -> str:

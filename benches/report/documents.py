@@ -4,7 +4,7 @@ import difflib
 import re
 import statistics
 
-from . import chart, markdown
+from . import chart, load_chart, markdown
 from .tables import EXCERPT, ROOT, TABLES, Data, Failure
 
 DOCUMENTS = ["README.md", "docs/benchmarks.md"]
@@ -52,5 +52,6 @@ def generated() -> dict[str, str]:
         raise Failure(f"no document has the marks for {', '.join(sorted(missing))}")
     return files | {
         "docs/benchmarks.svg": chart.of_tables([TABLES["local"], TABLES["remote"]]),
+        "docs/load.svg": load_chart.of_table(TABLES["overload"]),
         "docs/speed.svg": chart.of_excerpt(EXCERPT),
     }

@@ -75,9 +75,10 @@ def grid(row_is: str, columns: list[str], lines: list[tuple[Row, list[str]]]) ->
 
 
 def origin(data: Data, usual_machine: str) -> str:
-    rounds = min(len(values) for columns in data.figures.values() for values in columns.values())
+    counts = sorted({len(values) for columns in data.figures.values() for values in columns.values()})
+    rounds = " or ".join(str(count) for count in counts)
     commit, _, changes = data.commit.partition(" ")
-    how = "One round" if rounds == 1 else f"Medians of {rounds} rounds"
+    how = "One round" if counts == [1] else f"Medians of {rounds} rounds"
     where = "" if data.machine == usual_machine else f", on {data.machine}"
     return f"{how} at commit {f'`{commit}` {changes}'.strip()}{where}."
 

@@ -28,16 +28,24 @@ def measure(table: Table, rounds: int | None = None) -> Data:
     tools = [shell(tool).strip() for tool in ["rustc --version | cut -d ' ' -f 1,2", *table.tools]]
     commit = measured_commit()
     figures: dict[str, dict[str, list[float]]] = {row.id: {} for row in table.rows}
-    for number in range(rounds or table.rounds):
+    numbers = range(rounds or table.rounds)
+    for number in numbers:
+        wanted = [row.id for row in table.rows if row.is_in_round(number)]
+        if not wanted:
+            break
         began = time.monotonic()
-        for line in run_round(table, number).splitlines():
-            row, column, figure = parse(table, line)
-            if row in figures:
-                figures[row].setdefault(column, []).append(figure)
+        for line in run_round(table.only(wanted), number).splitlines():
+            id, column, figure = parse(table, line)
+            if id in wanted:
+                figures[id].setdefault(column, []).append(figure)
         print(f"{table.name}: round {number + 1} took {time.monotonic() - began:.0f} s", file=sys.stderr)
     if missing := [row for row, columns in figures.items() if not columns]:
         raise Failure(f"{table.name}: no figure was measured for {', '.join(missing)}")
-    if len({len(values) for columns in figures.values() for values in columns.values()}) > 1:
+    figures_per_round: set[float] = set()
+    for row in table.rows:
+        row_rounds = sum(row.is_in_round(number) for number in numbers)
+        figures_per_round.update(len(values) / row_rounds for values in figures[row.id].values())
+    if len(figures_per_round) > 1:
         raise Failure(f"{table.name}: some figures were measured more often than others")
     return Data(commit, machine(), tools + versions({column for columns in figures.values() for column in columns}), figures)
 

@@ -23,10 +23,14 @@ class Row:
     unit: str
     better: str
     title: str
+    rounds_max: int | None = None
 
     def __post_init__(self) -> None:
         if self.better not in ("less", "more"):
             raise Failure(f"tables.toml: the row {self.id} must say 'less' or 'more', not '{self.better}'")
+
+    def is_in_round(self, number: int) -> bool:
+        return self.rounds_max is None or number < self.rounds_max
 
     def best(self, figures: dict[str, float]) -> str:
         """Returns the column with the best figure."""

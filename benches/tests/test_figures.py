@@ -22,7 +22,7 @@ class Figures(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(ROOT / "benches", self.root / "benches", ignore=shutil.ignore_patterns("target", "src"))
         (self.root / "docs").mkdir()
-        for name in ["README.md", "docs/benchmarks.md", "docs/benchmarks.svg", "docs/speed.svg"]:
+        for name in ["README.md", "docs/benchmarks.md", "docs/benchmarks.svg", "docs/load.svg", "docs/speed.svg"]:
             shutil.copy(ROOT / name, self.root / name)
         git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
         for arguments in [["init"], ["commit", "--allow-empty", "--message=Begin"]]:
@@ -43,7 +43,7 @@ class Figures(unittest.TestCase):
         self.replace("docs/benchmarks.md", "## Measuring", "<!-- new: begin --><!-- new: end -->\n## Measuring")
 
     def test_an_edited_block_fails_until_it_is_written_again(self):
-        charts = [(f"docs/{name}.svg", '"figure">') for name in ["benchmarks", "speed"]]
+        charts = [(f"docs/{name}.svg", '"figure">') for name in ["benchmarks", "load", "speed"]]
         for name, old in [("README.md", "the median is "), ("docs/benchmarks.md", "| **"), *charts]:
             self.replace(name, old, old + "1")
             self.figures("check", fails_with=name)
@@ -80,6 +80,13 @@ class Figures(unittest.TestCase):
         self.replace("benches/tables.toml", '"new-a", "ns"', '"new-a", "functions"')
         self.figures("write")
         self.assertIn("| A | 100 | **90** (1.11) | 110 (0.909) | 120 (0.833) |", page.read_text())
+
+    def test_a_row_with_fewer_rounds_is_left_out_of_the_later_ones(self):
+        self.add_table(r"echo $ROWS >> asked; printf '%s\tdistributed-actor\t1\n' $ROWS")
+        self.replace("benches/tables.toml", '"less", "A"]', '"less", "A"], ["new-b", "ns", "less", "B", 2]')
+        self.figures("measure", "new")
+        self.assertEqual((self.root / "asked").read_text(), "new-a new-b\nnew-a new-b\nnew-a\n")
+        self.assertIn("Medians of 2 or 3 rounds", (self.root / "docs/benchmarks.md").read_text())
 
     def test_a_table_from_another_machine_names_it(self):
         self.replace("benches/data/streams.json", '"machine": "', '"machine": "an abacus and ')
