@@ -13,6 +13,7 @@ use super::{
     counted::Counted,
     credit::{CreditIn, CreditOut},
     hello::Announced,
+    queued_items::QueuedItems,
 };
 
 /// The largest factor by which a reader may raise the credit of its stream.
@@ -70,10 +71,7 @@ pub(crate) struct Streams {
     pub(crate) opened_lately: usize,
     pub(crate) sending: BTreeMap<u64, OutgoingStream>,
     pub(crate) receiving: BTreeMap<u64, IncomingStream>,
-    /// Bytes of items that wait for the transport, of all streams.
-    pub(crate) queued: u64,
-    /// Tasks that wait for `queued` to fall.
-    pub(crate) blocked: Vec<Waker>,
+    pub(crate) queued: QueuedItems,
     /// When to check for idle streams next. None reaches its limit before this.
     pub(crate) check_at: Option<Instant>,
     /// The latest streams that were closed because no message had referred to them.
@@ -91,6 +89,10 @@ pub(crate) struct OutgoingStream {
     pub(crate) bytes: CreditOut,
     /// Wakes the task that sends the items.
     pub(crate) waker: Option<Waker>,
+    /// Bytes of its items that wait for the transport.
+    pub(crate) queued: u64,
+    /// `true` if the task waits for these items to leave.
+    pub(crate) awaits_queued: bool,
     /// When items were last sent, or credit last arrived.
     pub(crate) latest: Instant,
     /// `true` once the stream needs no empty first frame to announce it.
@@ -163,6 +165,8 @@ impl OutgoingStream {
             count: CreditOut::growing(limits.stream_items_max.into(), GROWTH_MAX),
             bytes: CreditOut::growing(limits.stream_bytes_max, GROWTH_MAX),
             waker: None,
+            queued: 0,
+            awaits_queued: false,
             latest: now,
             is_announced: false,
             is_read: false,

@@ -46,6 +46,7 @@ mod pacer;
 mod passing;
 mod paused;
 mod probes;
+mod queued_items;
 mod reply_bytes;
 mod request;
 mod restart;

@@ -16,10 +16,6 @@ use crate::{
     message_buffer,
 };
 
-/// Bytes of items that may wait for the transport, of all streams together. Items are queued only with credit, so
-/// a slow reader does not block other streams here. Only a connection that takes nothing does.
-const QUEUED_MAX: u64 = 1024 * 1024;
-
 /// Number of expired streams that a session remembers, in case that a late message refers to one.
 const EXPIRED_MAX: usize = 256;
 
@@ -60,15 +56,16 @@ impl Session {
             return Poll::Pending;
         }
         let is_announced = std::mem::replace(&mut sending.is_announced, true);
-        let cost = cost(items.body.len() as u64, &self.agreed);
+        let length = items.body.len() as u64;
+        let cost = cost(length, &self.agreed);
         if items.count > 0 {
-            if self.streams.queued >= QUEUED_MAX {
-                self.streams.blocked.push(waker.clone());
+            sending.awaits_queued = sending.queued > 0 && self.streams.queued.is_crowded();
+            let has_credit = sending.count.has(items.count.into()) && sending.bytes.has(cost);
+            if sending.awaits_queued || !has_credit || !self.streams.queued.add(length, waker) {
                 return Poll::Pending;
             }
-            if !sending.count.has(items.count.into()) || !sending.bytes.take(cost) {
-                return Poll::Pending;
-            }
+            sending.queued = sending.queued.saturating_add(length);
+            sending.bytes.take(cost);
             sending.count.take(items.count.into());
             sending.latest = now;
         }
@@ -77,7 +74,6 @@ impl Session {
         // A stream that has neither items nor an end at its first poll is announced by an empty batch.
         if items.count > 0 || (!is_announced && items.end.is_none()) {
             let count = std::mem::take(&mut items.count);
-            self.streams.queued = self.streams.queued.saturating_add(items.body.len() as u64);
             let body = std::mem::take(&mut items.body);
             self.queue(LaneKey::Items(stream), MessageKind::Items { stream, count, needs_credit }, body);
         }
@@ -365,10 +361,12 @@ impl Session {
     }
 
     /// Notes that items were handed to the transport.
-    pub(super) fn items_sent(&mut self, length: u64) {
-        self.streams.queued = self.streams.queued.saturating_sub(length);
-        if self.streams.queued < QUEUED_MAX / 2 {
-            self.wakers.append(&mut self.streams.blocked);
+    pub(super) fn items_sent(&mut self, stream: u64, length: u64) {
+        self.streams.queued.remove(length, &mut self.wakers);
+        let Some(sending) = self.streams.sending.get_mut(&stream) else { return };
+        sending.queued = sending.queued.saturating_sub(length);
+        if sending.awaits_queued && (sending.queued == 0 || self.streams.queued.is_low()) {
+            self.wakers.extend(sending.waker.take());
         }
     }
 
@@ -449,7 +447,6 @@ impl Session {
         for sending in std::mem::take(&mut self.streams.sending).into_values() {
             self.wakers.extend(sending.waker);
         }
-        self.wakers.append(&mut self.streams.blocked);
         self.streams.receiving.retain(|_, receiving| {
             receiving.partial = None;
             self.wakers.extend(receiving.waker.take());
@@ -460,7 +457,7 @@ impl Session {
         }
         self.streams.lost = Some(Box::new(lost.clone()));
         self.streams.check_at = None;
-        self.streams.queued = 0;
+        self.streams.queued = Default::default();
     }
 
     /// Ends a stream from the peer with an error of this node. The items that were not read are dropped.

@@ -393,7 +393,7 @@ impl Session {
             MessageKind::Reply { id, .. } | MessageKind::Error { id } => {
                 self.inbound.release(id, self.wire.main.output.epoch())
             }
-            MessageKind::Items { .. } => self.items_sent(message.total),
+            MessageKind::Items { stream, .. } => self.items_sent(stream, message.total),
             MessageKind::ItemsEnd { stream } => self.items_end_sent(stream),
             MessageKind::Call { .. } | MessageKind::Cast { .. } | MessageKind::Terminated { .. } => {}
         }
