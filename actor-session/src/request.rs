@@ -1,6 +1,6 @@
 //! Calls and casts of this node, as seen by the caller.
 
-use std::{sync::Arc, task::Waker, time::Duration};
+use std::{cmp::Reverse, collections::BinaryHeap, sync::Arc, task::Waker, time::Duration};
 
 use actor_wire::{EncodeBuffer, Instant, SystemError};
 use bytes::Bytes;
@@ -77,6 +77,13 @@ pub(crate) struct CallEntry {
     pub(crate) state: CallState,
 }
 
+impl CallEntry {
+    /// An outcome that uses none of the peer's credit can wait for its caller.
+    fn can_expire(&self) -> bool {
+        !matches!(self.state, CallState::Free { .. } | CallState::Answered { cost: 0, .. })
+    }
+}
+
 /// All calls of this node that have a caller, and the casts that wait for room.
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
@@ -86,6 +93,17 @@ pub(crate) struct Calls {
     live: usize,
     /// The generation of the latest call. It is different for each call of the session, until it wraps around.
     generation: u32,
+    /// The deadlines of all calls, and of some that have ended. Most calls end in time and should not pay for this order. So
+    /// it is made when a deadline has passed, and dropped when most of it is outdated.
+    expiries: Option<BinaryHeap<Reverse<Expiry>>>,
+}
+
+/// The deadline of a call, and its key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Expiry {
+    deadline: Instant,
+    generation: u32,
+    index: u32,
 }
 
 /// A table with more entries than this is freed once it is empty.
@@ -103,6 +121,9 @@ impl Calls {
         self.generation = self.generation.wrapping_add(1);
         self.live = self.live.saturating_add(1);
         let generation = self.generation;
+        if self.expiries.is_some() {
+            self.add_expiry(Expiry { deadline, generation, index: self.free });
+        }
         if let Some(entry) = self.entries.get_mut(self.free as usize) {
             let index = self.free;
             if let CallState::Free { next } = entry.state {
@@ -174,27 +195,28 @@ impl Calls {
         if self.live == 0 && self.entries.len() > KEPT {
             self.entries = Vec::new();
             self.free = 0;
+            self.expiries = None;
         }
         Some(state)
     }
 
-    /// Returns the overdue calls, and the next deadline.
-    pub(crate) fn overdue(&self, now: Instant) -> (Vec<CallKey>, Option<Instant>) {
+    /// Returns the overdue calls, which the caller has to end, and the next deadline.
+    pub(crate) fn overdue(&mut self, now: Instant) -> (Vec<CallKey>, Option<Instant>) {
+        let mut expiries = self.expiries.take().unwrap_or_else(|| self.all_expiries());
         let mut overdue = Vec::new();
-        let mut next: Option<Instant> = None;
-        for (entry, index) in self.entries.iter().zip(0_u32..) {
-            let is_over = match &entry.state {
-                CallState::Free { .. } => continue,
-                // It uses none of the peer's credit, so it can wait for its caller.
-                CallState::Answered { cost: 0, .. } => continue,
-                _ => entry.deadline <= now,
-            };
-            if is_over {
-                overdue.push(CallKey { index, generation: entry.generation });
-            } else {
-                next = Some(next.map_or(entry.deadline, |next| next.min(entry.deadline)));
+        let mut next = None;
+        while let Some(&Reverse(Expiry { deadline, generation, index })) = expiries.peek() {
+            let key = CallKey { index, generation };
+            if self.get_mut(key).is_some_and(|entry| entry.can_expire()) {
+                if deadline > now {
+                    next = Some(deadline);
+                    break;
+                }
+                overdue.push(key);
             }
+            expiries.pop();
         }
+        self.expiries = Some(expiries);
         (overdue, next)
     }
 
@@ -206,5 +228,23 @@ impl Calls {
 
     pub(crate) fn live(&self) -> usize {
         self.live
+    }
+
+    fn all_expiries(&self) -> BinaryHeap<Reverse<Expiry>> {
+        let mut expiries = BinaryHeap::new();
+        for (entry, index) in self.entries.iter().zip(0_u32..) {
+            if entry.can_expire() {
+                expiries.push(Reverse(Expiry { deadline: entry.deadline, generation: entry.generation, index }));
+            }
+        }
+        expiries
+    }
+
+    #[cold]
+    fn add_expiry(&mut self, expiry: Expiry) {
+        match &mut self.expiries {
+            Some(expiries) if expiries.len() / 2 < self.entries.len() => expiries.push(Reverse(expiry)),
+            _ => self.expiries = None,
+        }
     }
 }

@@ -71,8 +71,7 @@ const METHODS_LENGTH_MAX: usize = 64 * 1024;
 /// [`take_deliveries`](Self::take_deliveries). Unlock the session, then wake the wakers and make the deliveries. Wake
 /// the writer if the session wants to transmit.
 ///
-/// No operation blocks. Each takes time in proportion to the data it moves, except that all calls are scanned when a
-/// deadline has passed.
+/// No operation blocks. Each takes time in proportion to the data it moves, on average.
 ///
 /// A session is attached once, with the result of a [`Handshake`](super::Handshake), and closed once. After
 /// [`close`](Self::close) every call fails. `docs/protocol.md` specifies the order of messages.
