@@ -65,7 +65,7 @@ pub struct Limits {
     /// Maximum memory for data received from peers, on all connections together, in bytes. Default: 256 MiB. Follows four times
     /// `inbound_bytes_max` and `stream_bytes_max`.
     ///
-    /// This counts partial messages, and the decoded arguments of calls and casts until their methods have returned.
+    /// This counts partial messages. Each call and cast counts as 1 KiB and its decoded arguments, until its method has returned.
     /// Beyond half of the limit, the peers that hold the most are refused with `Overloaded`.
     pub inbound_bytes_per_node_max: u64,
     /// Maximum number of calls in flight on a connection, in each direction. Further calls wait in order until their
@@ -211,6 +211,9 @@ impl Limits {
     pub(crate) const MESSAGE_LENGTH_MOST: u64 = 64 * MIB;
     /// A slot takes 16 bits of a call's id.
     pub(crate) const SLOTS_MOST: u32 = 65_536;
+    /// The slots for calls whose memory a connection keeps. Further ones take memory only during a burst.
+    #[doc(hidden)]
+    pub const SLOTS_KEPT: usize = 1024;
     /// The reader returns credit when a quarter of it is due.
     pub(crate) const STREAM_ITEMS_LEAST: u32 = 4;
     pub(crate) const STREAM_BYTES_LEAST: u64 = KIB;

@@ -4,13 +4,18 @@ use actor_wire::{EncodeBuffer, Instant, SystemError, Terminated};
 
 use super::{Session, WaitingMessage};
 use crate::{
+    close::CloseReason,
     errors,
     event::{InboundKey, Reply},
     frame::{CallId, Frame},
     inbound::InboundState,
     lanes::{LaneKey, MessageKind},
+    limits::Limits,
     passing::Candidate,
 };
+
+/// Number of extra slots that may wait for the peer even when memory is used up.
+const UNREAD_EXTRA_MAX: usize = 256;
 
 impl Session {
     /// Answers a call from the peer. Returns `false` if the session was closed, or the call was answered before: the reply
@@ -121,6 +126,13 @@ impl Session {
         now.saturating_duration_since(since) >= self.limits.message_stall_max
     }
 
+    /// Ends the session if the peer leaves many answers unread. The owner calls this when its memory is used up. Refusing the
+    /// peer's calls does not help then, because each refusal takes memory, too.
+    #[doc(hidden)]
+    pub fn check_unread_answers(&mut self) -> Result<(), CloseReason> {
+        if self.inbound.extra_awaiting_peer() > UNREAD_EXTRA_MAX { self.fail(CloseReason::Unread) } else { Ok(()) }
+    }
+
     /// Sends waiting replies while there is credit for the next one.
     pub(super) fn pump_answers(&mut self) {
         while let Some(answer) = self.answers.front() {
@@ -137,6 +149,9 @@ impl Session {
                 let is_large = answer.what.is_cut(length, self.agreed.chunk_length_max);
                 self.passing_answers.begin(is_large);
                 self.begin_answer(answer);
+                if self.answers.is_empty() {
+                    self.answers.shrink_to(Limits::SLOTS_KEPT);
+                }
             }
         }
     }

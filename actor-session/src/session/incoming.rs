@@ -210,7 +210,10 @@ impl Session {
 
     /// Handles the peer's cancellation of a call, according to how far the call has come.
     pub(super) fn receive_cancel(&mut self, id: CallId) -> Result<(), CloseReason> {
-        let Some(slot) = self.inbound.latest(id) else { return self.anomaly("the cancellation of an unknown call") };
+        let Some(slot) = self.inbound.latest(id) else {
+            let is_late = self.inbound.take_late_cancel(id);
+            return if is_late { Ok(()) } else { self.anomaly("the cancellation of an unknown call") };
+        };
         let was_cancelled = std::mem::replace(&mut slot.cancelled, true);
         match &slot.state {
             // The owner has not seen the call yet, so the session answers it.
@@ -320,6 +323,15 @@ impl Session {
     /// Fails if the names of the methods that the peer has defined are so long that only the end of the session frees
     /// enough memory. The owner then proceeds as for [`receive`](Self::receive).
     pub fn refuse_incomplete(&mut self) -> Result<(), CloseReason> {
+        // This runs for each read while memory is short, and the search takes long if many calls are in flight.
+        if self.has_unread_data() {
+            self.drop_unread_data();
+        }
+        let is_small = self.wire.methods_bytes() <= METHODS_LENGTH_MAX && self.streams_bytes() <= STREAMS_BYTES_MAX;
+        if is_small { Ok(()) } else { self.fail(CloseReason::NoMemory) }
+    }
+
+    fn drop_unread_data(&mut self) {
         let error = SystemError::Overloaded {
             what: "the node's limit for bytes of messages is reached (see `Limits::inbound_bytes_per_node_max`)".into(),
         };
@@ -347,8 +359,6 @@ impl Session {
             self.finish(call, Err(error), 0);
         }
         self.refuse_items(&error);
-        let is_small = self.wire.methods_bytes() <= METHODS_LENGTH_MAX && self.streams_bytes() <= STREAMS_BYTES_MAX;
-        if is_small { Ok(()) } else { self.fail(CloseReason::NoMemory) }
     }
 
     /// Answers an incomplete call with an error. Its remaining chunks are dropped when they arrive.

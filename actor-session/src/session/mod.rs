@@ -394,7 +394,7 @@ impl Session {
     pub fn buffered_bytes(&self) -> u64 {
         // Sizes of memory cannot overflow, and this runs for each call.
         let casts = self.casts_in.held().wrapping_add(self.advanced().casts);
-        let messages = (self.inbound.busy() as u64).wrapping_add(casts);
+        let messages = (self.inbound.held() as u64).wrapping_add(casts);
         let tables = (self.wire.methods_bytes() as u64).wrapping_add(self.streams_bytes());
         let bytes = self.buffered.bytes().wrapping_add(self.answered_bytes).wrapping_add(tables);
         bytes.wrapping_add(messages.wrapping_mul(MESSAGE_OVERHEAD))

@@ -80,6 +80,7 @@ impl Session {
                 self.timeout_moved = true;
             }
             self.wire.main.output.next_epoch();
+            self.inbound.answers_sent();
         }
         moved > 0
     }

@@ -96,6 +96,12 @@ impl MemoryShare {
         !self.memory.allows(self.held.load(Ordering::Relaxed), self.memory.used.load(Ordering::Relaxed))
     }
 
+    /// Returns `true` if the connection holds more than a little, and all connections together exceed the whole limit.
+    #[inline]
+    pub(crate) fn is_used_up(&self) -> bool {
+        self.held.load(Ordering::Relaxed) > SMALL && self.memory.used.load(Ordering::Relaxed) > self.memory.limit
+    }
+
     /// Adds `change`, which wraps around if it is negative.
     fn change(&self, change: u64) {
         self.memory.used.fetch_add(change, Ordering::Relaxed);

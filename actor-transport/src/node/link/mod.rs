@@ -47,7 +47,7 @@ use super::{
     guests::Guest,
 };
 use crate::{
-    Proof,
+    Limits, Proof,
     protocol::{Agreed, InboundKey, Session, SessionToken, message_buffer::KeepsBuffers},
     transport::{Receiver, Sender, connection::Carries},
     waiting::wait_for,
@@ -308,6 +308,17 @@ impl PeerLink {
         let mut running = lock(&self.running);
         running.insert(key, token);
         self.running_count.store(running.count(), Ordering::Release);
+        drop(running);
+        // The call may have been answered already, and such a slot may never be used again.
+        if key.slot() >= Limits::SLOTS_KEPT && self.callee(key).is_none() {
+            self.no_longer_running(key);
+        }
+    }
+
+    /// Returns the instance number of an incoming call that is not answered yet.
+    #[cold]
+    fn callee(&self, key: InboundKey) -> Option<u64> {
+        self.session.update(SentBy::NextOperation, |session| session.callee(key))
     }
 
     /// Forgets an incoming call that is being answered. After the last one, the writer need not wait for more replies.
@@ -338,8 +349,7 @@ impl PeerLink {
     /// long as the actor is stuck.
     pub(crate) fn cancel(&self, key: InboundKey) {
         let Some(token) = lock(&self.running).get(key).cloned() else { return };
-        let instance = self.session.update(SentBy::NextOperation, |session| session.callee(key));
-        match instance.and_then(|instance| self.inner.actors.get(instance)) {
+        match self.callee(key).and_then(|instance| self.inner.actors.get(instance)) {
             Some(actor) => actor.cancel(&token),
             None => token.cancel(),
         }

@@ -201,6 +201,9 @@ fn take(link: &Arc<PeerLink>, mut reader: Box<ReaderState>) -> AfterServing {
 /// Discards incomplete messages if the peer holds more of the node's memory than it may. Fails if that is not enough.
 fn keep_to_share(link: &PeerLink, session: &mut Session) -> Result<(), CloseReason> {
     link.session.inbound.report(session.buffered_bytes());
+    if link.session.inbound.is_used_up() || link.session.outbound.is_used_up() {
+        session.check_unread_answers()?;
+    }
     if link.session.inbound.is_exceeded() { session.refuse_incomplete() } else { Ok(()) }
 }
 
