@@ -4,7 +4,7 @@
 /// credit for a whole round trip.
 const BATCH_MAX: u64 = 1024 * 1024;
 
-/// The further credit for requests, and for replies, that a sender may use on a long path.
+/// The further credit for requests, and for replies, that a sender may use on a long path, or beside a stuck actor.
 pub(crate) const RESERVE: u64 = 16 * 1024 * 1024;
 
 /// Credit for sending.
@@ -63,6 +63,20 @@ impl CreditOut {
     #[inline]
     pub(crate) fn take(&mut self, cost: u64) -> bool {
         if !self.has(cost) {
+            return false;
+        }
+        self.available = self.available.saturating_sub(cost);
+        true
+    }
+
+    /// Returns the credit that is available with up to `loan` bytes of the withheld reserve.
+    pub(crate) fn available_with(&self, loan: u64) -> u64 {
+        self.available.saturating_sub(self.withheld.saturating_sub(loan))
+    }
+
+    /// Acts like [`take`](Self::take), and may use up to `loan` bytes of the withheld reserve.
+    pub(crate) fn take_with(&mut self, cost: u64, loan: u64) -> bool {
+        if cost > self.available_with(loan) {
             return false;
         }
         self.available = self.available.saturating_sub(cost);

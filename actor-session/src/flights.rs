@@ -5,12 +5,14 @@ use super::{
     assembly::{Assembly, Partial},
     event::CallKey,
     frame::CallId,
+    limits::Limits,
+    shares::{CALLS_UNCHECKED, Claim, Shares},
 };
 
 /// One in this many slots is kept for the actors that have few calls in flight.
 const RESERVED_PART: usize = 64;
-/// An actor that holds one in this many slots has many calls in flight.
-const LARGE_PART: usize = 16;
+/// A lower limit still keeps this many, if that is at most an eighth of it. One actor gets 16 of them.
+const RESERVED_MIN: usize = 24;
 
 /// How much of a call was sent to the peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,9 +33,7 @@ pub(crate) struct Flight {
     pub(crate) stage: FlightStage,
     /// The call that waits for the answer. `None` after a deadline or a cancellation.
     pub(crate) call: Option<CallKey>,
-    pub(crate) instance: u64,
-    /// The credit for requests that the call has taken.
-    pub(crate) cost: u64,
+    pub(crate) claim: Claim,
     /// If anything of the call was sent over a stream for large messages: that stream, and the position at which it
     /// ends.
     pub(crate) bulk_end: Option<(usize, u64)>,
@@ -45,68 +45,88 @@ pub(crate) struct Flight {
 #[derive(Debug, Default)]
 pub(crate) struct Flights {
     slots: Vec<Flight>,
+    /// The free slots below [`Limits::SLOTS_KEPT`].
     free: Vec<u16>,
+    /// The other free slots. They are taken last, so that all of them become free after a burst.
+    free_extra: Vec<u16>,
+    /// The generations of the slots that were dropped after a burst, from the last slot to the first.
+    dropped: Vec<u16>,
     /// Slots that become free when a stream has arrived up to a position, as (stream, position, slot). A later call can
     /// use another stream, and must not arrive before the earlier call in its slot.
     freed_later: Vec<(usize, u64, u16)>,
     limit: usize,
+    in_flight: usize,
+    /// The number of slots that are kept for actors with few calls in flight.
+    reserved: usize,
+    /// With this many calls in flight, an actor or a method may have used up its share.
+    crowded_from: usize,
+    /// Counted only from the time at which something is scarce, until no more than `counted_until` calls are in flight.
+    shares: Option<Box<Shares>>,
+    counted_until: usize,
 }
 
 impl Flights {
     pub(crate) fn new(limit: u32) -> Self {
-        Self { limit: limit as usize, ..Self::default() }
+        let limit = limit as usize;
+        let reserved = (limit / RESERVED_PART).max(RESERVED_MIN).min(limit / 8);
+        let crowded_from = limit.saturating_sub(reserved).min(CALLS_UNCHECKED);
+        Self { limit, reserved, crowded_from, ..Self::default() }
     }
 
     #[inline]
     pub(crate) fn has_room(&self) -> bool {
-        !self.free.is_empty() || self.slots.len() < self.limit
+        self.next_slot().is_some()
     }
 
-    /// Returns `true` if only the reserved slots are free.
+    /// Returns `true` if so many calls are in flight that the next one has to be compared with its share.
     #[inline]
     pub(crate) fn is_crowded(&self) -> bool {
-        self.in_flight().saturating_add(self.limit / RESERVED_PART) >= self.limit
+        self.in_flight >= self.crowded_from
     }
 
-    /// Returns `true` if the free slots are reserved for other actors than this one. `is_strict` says that some actor
-    /// has been held back already. Each further one then gets only a part of what is left.
-    pub(crate) fn is_over_share(&self, instance: u64, is_strict: bool) -> bool {
-        if !self.is_crowded() || !self.has_room() {
-            return false;
-        }
-        let free = self.limit.saturating_sub(self.in_flight());
-        let share = if is_strict { free.div_ceil(2) } else { self.limit / LARGE_PART };
-        let own = self.slots.iter().filter(|flight| flight.instance == instance && flight.stage != FlightStage::Free);
-        // Stops counting as soon as the share is reached.
-        own.take(share).count() == share
+    /// Returns `true` if the free slots are reserved for other actors than this one. Each gets two thirds of what is left.
+    pub(crate) fn is_over_share(&mut self, instance: u64) -> bool {
+        let free = self.limit.saturating_sub(self.in_flight);
+        (1..=self.reserved).contains(&free) && self.shares().of_actor(instance).calls >= free.saturating_mul(2)
+    }
+
+    /// Returns what the calls in flight hold.
+    pub(crate) fn shares(&mut self) -> &mut Shares {
+        self.shares.get_or_insert_with(|| {
+            self.counted_until = self.in_flight / 4;
+            let mut shares = Box::<Shares>::default();
+            for flight in self.slots.iter().filter(|flight| flight.stage != FlightStage::Free) {
+                shares.add(flight.claim);
+            }
+            shares
+        })
     }
 
     /// Returns the slot that [`take`](Self::take) takes next, if there is room.
     #[inline]
     pub(crate) fn next_slot(&self) -> Option<u16> {
-        if let Some(slot) = self.free.last() {
+        if let Some(slot) = self.free.last().or_else(|| self.free_extra.last()) {
             return Some(*slot);
         }
-        if self.has_room() { u16::try_from(self.slots.len()).ok() } else { None }
+        if self.slots.len() < self.limit { u16::try_from(self.slots.len()).ok() } else { None }
     }
 
     /// Takes a slot. The one that became free last is reused first, so that few slots are touched if few are needed.
-    #[inline]
-    pub(crate) fn take(&mut self, stage: FlightStage, call: CallKey, instance: u64, cost: u64) -> Option<CallId> {
-        if let Some(slot) = self.free.pop() {
-            let flight = self.slots.get_mut(usize::from(slot))?;
-            flight.stage = stage;
-            flight.call = Some(call);
-            flight.instance = instance;
-            flight.cost = cost;
-            return Some(CallId { slot, generation: flight.generation });
+    #[inline(always)]
+    pub(crate) fn take(&mut self, stage: FlightStage, call: CallKey, claim: Claim) -> Option<CallId> {
+        let slot = match self.free.pop() {
+            Some(slot) => slot,
+            None => self.take_extra_or_new()?,
+        };
+        let flight = self.slots.get_mut(usize::from(slot))?;
+        flight.stage = stage;
+        flight.call = Some(call);
+        flight.claim = claim;
+        self.in_flight = self.in_flight.wrapping_add(1);
+        if let Some(shares) = &mut self.shares {
+            shares.add(flight.claim);
         }
-        if self.slots.len() >= self.limit {
-            return None;
-        }
-        let slot = u16::try_from(self.slots.len()).ok()?;
-        self.slots.push(Flight { generation: 0, stage, call: Some(call), instance, cost, bulk_end: None, reply: None });
-        Some(CallId { slot, generation: 0 })
+        Some(CallId { slot, generation: flight.generation })
     }
 
     #[inline]
@@ -126,7 +146,7 @@ impl Flights {
     /// Frees a slot. If the peer may have seen the call, its id is not used again. `arrived` returns how many bytes of
     /// a stream have arrived.
     #[inline(always)]
-    pub(crate) fn release(&mut self, slot: u16, arrived: impl FnOnce(usize) -> u64) {
+    pub(crate) fn release(&mut self, slot: u16, reply_length: u64, arrived: impl FnOnce(usize) -> u64) {
         let Some(flight) = self.slots.get_mut(usize::from(slot)) else { return };
         match flight.stage {
             FlightStage::Free => return,
@@ -136,22 +156,30 @@ impl Flights {
         flight.stage = FlightStage::Free;
         flight.call = None;
         flight.reply = None;
+        self.in_flight = self.in_flight.wrapping_sub(1);
+        if let Some(shares) = &mut self.shares {
+            shares.remove(flight.claim, reply_length);
+            if self.in_flight <= self.counted_until {
+                self.shares = None;
+            }
+        }
         match flight.bulk_end.take() {
             Some((stream, end)) if end > arrived(stream) => self.freed_later.push((stream, end, slot)),
-            _ => self.free.push(slot),
+            _ => self.set_free(slot),
         }
     }
 
     /// Frees the slots that waited for this stream to arrive up to this position.
     pub(crate) fn arrived(&mut self, stream: usize, until: u64) {
-        let free = &mut self.free;
-        self.freed_later.retain(|(of, end, slot)| {
+        let mut freed_later = std::mem::take(&mut self.freed_later);
+        freed_later.retain(|(of, end, slot)| {
             let waits = *of != stream || *end > until;
             if !waits {
-                free.push(*slot);
+                self.set_free(*slot);
             }
             waits
         });
+        self.freed_later = freed_later;
     }
 
     /// Returns the calls that wait for the rest of a reply.
@@ -164,6 +192,43 @@ impl Flights {
 
     #[inline]
     pub(crate) fn in_flight(&self) -> usize {
-        self.slots.len().saturating_sub(self.free.len()).saturating_sub(self.freed_later.len())
+        self.in_flight
+    }
+
+    #[cold]
+    fn take_extra_or_new(&mut self) -> Option<u16> {
+        if let Some(slot) = self.free_extra.pop() {
+            return Some(slot);
+        }
+        let slot = self.next_slot()?;
+        let generation = self.dropped.pop().unwrap_or(0);
+        let claim = Claim::default();
+        self.slots.push(Flight {
+            generation,
+            stage: FlightStage::Free,
+            call: None,
+            claim,
+            bulk_end: None,
+            reply: None,
+        });
+        Some(slot)
+    }
+
+    #[inline(always)]
+    fn set_free(&mut self, slot: u16) {
+        if usize::from(slot) < Limits::SLOTS_KEPT { self.free.push(slot) } else { self.set_extra_free(slot) }
+    }
+
+    /// Frees an extra slot. Drops all of them if it was the last of many.
+    #[cold]
+    fn set_extra_free(&mut self, slot: u16) {
+        self.free_extra.push(slot);
+        let extra = self.slots.len().saturating_sub(Limits::SLOTS_KEPT);
+        if self.free_extra.len() == extra && extra > Limits::SLOTS_KEPT {
+            let generations = self.slots.drain(Limits::SLOTS_KEPT..).map(|flight| flight.generation);
+            self.dropped.extend(generations.rev());
+            self.slots.shrink_to_fit();
+            self.free_extra = Vec::new();
+        }
     }
 }

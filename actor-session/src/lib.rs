@@ -52,6 +52,7 @@ mod request;
 mod restart;
 mod secret;
 mod session;
+mod shares;
 #[cfg(test)]
 mod tests;
 mod unconfirmed;

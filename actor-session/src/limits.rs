@@ -60,7 +60,8 @@ pub struct Limits {
     ///
     /// Each half also limits what one round trip carries. Unless you lower this limit on either node, each half grows by up
     /// to 16 MiB on a network that carries several mebibytes in a round trip. To fill an even larger one, set the limit on both
-    /// nodes to three times the bytes that you keep in flight.
+    /// nodes to three times the bytes that you keep in flight. On other networks, up to 8 MiB of that growth serve the other
+    /// actors while the calls of some hold the half for calls.
     pub inbound_bytes_max: u64,
     /// Maximum memory for data received from peers, on all connections together, in bytes. Default: 256 MiB. Follows four times
     /// `inbound_bytes_max` and `stream_bytes_max`.
@@ -69,7 +70,9 @@ pub struct Limits {
     /// Beyond half of the limit, the peers that hold the most are refused with `Overloaded`.
     pub inbound_bytes_per_node_max: u64,
     /// Maximum number of calls in flight on a connection, in each direction. Further calls wait in order until their
-    /// deadline. *Announced.* Default: 1,024; at most 65,536.
+    /// deadline. *Announced.* Default: 65,536, which is the most. Nodes up to 0.1.5 have a default of 1,024.
+    ///
+    /// The last places are kept for actors that have few calls in flight: 1,024 by default, and at least 24 from a limit of 192 on.
     pub calls_in_flight_max: u32,
     /// Maximum number of casts on a connection, in each direction, that the receiver has not taken from its buffer.
     /// *Announced.* Default: 1,024; at most 65,536.
@@ -387,7 +390,7 @@ impl Default for Limits {
             chunk_length_max: 16 * 1024,
             inbound_bytes_max: 16 * MIB,
             inbound_bytes_per_node_max: 256 * MIB,
-            calls_in_flight_max: 1024,
+            calls_in_flight_max: Self::SLOTS_MOST,
             casts_in_flight_max: 1024,
             methods_max: 1024,
             streams_max: 16_384,

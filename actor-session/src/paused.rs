@@ -9,7 +9,7 @@ use super::event::CallKey;
 const ACTORS_MAX: usize = 1024;
 
 /// A queue for each actor that is paused, was resumed and has not got all of its requests yet, or has used up its share of
-/// the calls in flight.
+/// the connection.
 #[derive(Debug, Default)]
 pub(crate) struct PausedActors {
     queues: BTreeMap<u64, ActorQueue>,

@@ -22,8 +22,10 @@ use tokio::sync::Semaphore;
 /// 64 callers make 1,500 calls, with at most 1,024 in flight. The rest wait in order, and all are answered.
 #[tokio::test]
 async fn calls_beyond_those_in_flight_wait_in_order() {
+    let mut limits = Limits::default();
+    limits.calls_in_flight_max = 1024;
     for listen in support::TRANSPORTS {
-        let (server, client) = pair(listen).await;
+        let (server, client) = pair_with(listen, limits.clone()).await;
         let gate = Arc::new(Semaphore::new(0));
         let actor = Worker::gated(&gate);
         let begun = actor.begun.clone();

@@ -23,6 +23,7 @@ use crate::{
     lanes::LaneKey,
     methods::{MethodKey, RemoteMethod},
     request::{CallState, Pending},
+    shares::Claim,
 };
 
 /// The bytes that wait for one paused actor may be at most this multiple of the bytes that are still free.
@@ -81,7 +82,8 @@ impl Session {
             && self.requests_out.take(cost)
         {
             let key = self.calls.insert(deadline, call.timeout, recipient, CallState::Begun { slot });
-            if let Some(id) = self.flights.take(FlightStage::Sent, key, call.instance, cost) {
+            let claim = Claim { instance: call.instance, method: call.method.hash, cost };
+            if let Some(id) = self.flights.take(FlightStage::Sent, key, claim) {
                 let method = self.method_index(None, &call.method);
                 let request = request_of(method, millis(remaining), call, payload);
                 self.wire.main.output.message(&Frame::Call { id, request });

@@ -137,7 +137,7 @@ impl Session {
             None => {
                 check_whole(payload, self.agreed.chunk_length_max)?;
                 let call = flight.call;
-                self.release_flight(id.slot);
+                self.release_flight(id.slot, cost);
                 match call {
                     Some(key) => {
                         self.unconfirmed.call_answered(key.generation);
@@ -173,13 +173,13 @@ impl Session {
         };
         let call = flight.call;
         let stage = flight.stage;
-        let instance = flight.instance;
+        let instance = flight.claim.instance;
         if stage == FlightStage::Partly {
             // The rest of the call is not needed. The peer waits for a cancellation as its end.
             self.lanes.remove_call(LaneKey::To(instance), id.slot);
             self.tell_cancelled(id);
         }
-        self.release_flight(id.slot);
+        self.release_flight(id.slot, 0);
         if let Some(key) = call {
             self.finish(key, Err(error), 0);
         }
@@ -282,7 +282,7 @@ impl Session {
         let call = flight.call;
         if let Some(Partial { head: thrown, cost, assembly }) = Partial::complete(&mut flight.reply, now, payload)? {
             self.is_partial = false;
-            self.release_flight(id.slot);
+            self.release_flight(id.slot, cost);
             match (assembly.finish(), call) {
                 (Some(body), Some(key)) => self.finish(key, Ok(reply_body(thrown, body)), cost),
                 _ => self.replies_in.consume(cost),

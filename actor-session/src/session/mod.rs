@@ -134,7 +134,7 @@ pub struct Session {
     requests_out: CreditOut,
     casts_out: CreditOut,
     replies_in: CreditIn,
-    /// No call to the peer has a deadline before this.
+    /// No call to the peer has a deadline before this, or may begin because time has passed.
     deadline_next: Option<Instant>,
     /// Number of outcomes that their callers have not taken.
     answered: usize,

@@ -11,6 +11,16 @@ use crate::{
     paused::FirstRequest,
 };
 
+/// The result of a turn of the actors' own queues.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Resumed {
+    /// A request has begun.
+    Begun,
+    /// A call within its share lacks credit. The connection's queue has to wait, or shorter requests could take that credit forever.
+    AwaitsCredit,
+    Nothing,
+}
+
 impl Session {
     /// Reports a cast that has arrived completely.
     pub(super) fn cast_arrived(&mut self, call: InboundCall, cost: u64) {
@@ -65,27 +75,30 @@ impl Session {
     }
 
     /// An actor that is paused or held back has a queue of its own. Begins the first request of each such queue, if
-    /// that request may go and has room. Returns `true` if any has begun.
+    /// that request may go and has room.
     ///
     /// Short calls pass a pause if no cast is before them: the actor may need one to go on.
-    pub(super) fn begin_resumed(&mut self, now: Instant) -> bool {
+    pub(super) fn begin_resumed(&mut self, now: Instant) -> Resumed {
         let mut after = None;
-        let mut has_begun = false;
+        let mut resumed = Resumed::Nothing;
         while let Some(FirstRequest { instance, key, is_paused }) = self.paused.first_after(after) {
             after = Some(instance);
             let Some(pending) = self.calls.waiting(key) else { continue };
-            let place = pending.place;
+            let Some(place) = pending.place else { continue };
+            let is_cast = pending.is_cast;
             let length = pending.length();
-            let is_held = is_paused && (pending.is_cast || length > u64::from(self.agreed.chunk_length_max));
-            if let Some(place) = place
-                && !is_held
-                && self.take_room(key)
-            {
+            let is_held = is_paused && (is_cast || length > u64::from(self.agreed.chunk_length_max));
+            if is_held || self.is_over_share(now, key) {
+                continue;
+            }
+            if self.take_room(key) {
                 self.paused.remove(instance, place, length);
                 self.begin(now, key);
-                has_begun = true;
+                resumed = Resumed::Begun;
+            } else if !is_cast && self.flights.has_room() && resumed == Resumed::Nothing {
+                resumed = Resumed::AwaitsCredit;
             }
         }
-        has_begun
+        resumed
     }
 }

@@ -5,19 +5,25 @@ use std::collections::VecDeque;
 use actor_wire::{EncodeBuffer, Instant, SystemError};
 use bytes::Bytes;
 
-use super::{Session, calls::remaining_ms};
+use super::{Session, calls::remaining_ms, keep_earlier, pausing::Resumed};
 use crate::{
     byte_stream::ByteStreamId,
+    credit::{CreditOut, RESERVE},
     event::{CallKey, Delivery, ReplyBody},
-    flights::{FlightStage, Flights},
+    flights::FlightStage,
     frame::{CallId, Frame, Request},
     lanes::{LaneKey, Message, MessageKind},
     methods::{Index, MethodKey},
     passing::Candidate,
-    paused::PausedActors,
     reply_bytes::COPIED_MAX,
     request::{CallState, Pending, Queued},
+    shares::{Claim, ReplyRoom},
 };
+
+/// How much of the reserve of credit may be used for some actors while the calls of others hold the rest, in bytes.
+const LOAN_MAX: u64 = RESERVE / 2;
+/// The calls of one actor may hold one of this many parts of what is left of that loan.
+const LOAN_PARTS: u64 = 16;
 
 impl Session {
     /// Begins waiting calls and casts while there is room for them. Those to one actor keep their order.
@@ -27,9 +33,12 @@ impl Session {
         }
         loop {
             // The connection's queue and those of single actors take turns. A short request passes only if all are stuck.
+            let resumed = self.begin_resumed(now);
+            if resumed == Resumed::AwaitsCredit {
+                break;
+            }
             let has_taken = self.take_first_waiting(now);
-            let has_resumed = self.begin_resumed(now);
-            if !has_taken && !has_resumed && !self.let_request_pass() {
+            if !has_taken && resumed == Resumed::Nothing && !self.let_request_pass() {
                 break;
             }
         }
@@ -59,13 +68,14 @@ impl Session {
     /// long. Returns `false` if there is none, or if it has to wait for credit or a slot.
     fn take_first_waiting(&mut self, now: Instant) -> bool {
         let Some(&key) = self.waiting.front() else { return false };
+        let is_over_share = self.is_over_share(now, key);
         match self.calls.waiting(key) {
             Some(pending) => {
                 let length = pending.body.len() as u64;
                 let whole_length = pending.length();
                 let limit = self.agreed.message_length_max;
-                // An actor with too many calls in flight gets a queue of its own. `push` below moves the request there.
-                if length <= limit && pending.is_over_share(&self.flights, &self.paused) {
+                // An actor that has used up its share gets a queue of its own. `push` below moves the request there.
+                if length <= limit && is_over_share {
                     self.paused.hold_back(pending.behind);
                 }
                 // The peer may have a lower limit than this node.
@@ -74,7 +84,7 @@ impl Session {
                     self.finish(key, Err(SystemError::MessageTooLarge { length, limit }), 0);
                 } else if let Some(place) = self.paused.push(pending.behind, key, whole_length) {
                     pending.place = Some(place);
-                } else if self.take_room(key) {
+                } else if !is_over_share && self.take_room(key) {
                     let is_large = length > u64::from(self.agreed.chunk_length_max);
                     self.passing_requests.begin(is_large);
                     self.begin(now, key);
@@ -89,17 +99,61 @@ impl Session {
         true
     }
 
-    /// Takes credit for a call or a cast. Returns `false` if there is not enough, or no free slot.
+    /// Returns `true` if a waiting request has to leave the room that is left to other actors.
+    pub(super) fn is_over_share(&mut self, now: Instant, key: CallKey) -> bool {
+        let Some(pending) = self.calls.waiting(key) else { return false };
+        let is_cast = pending.is_cast;
+        let claim = pending.claim(&self.requests_out);
+        if self.is_over_share_of_credit(claim) {
+            return true;
+        }
+        if is_cast || !self.flights.is_crowded() {
+            return false;
+        }
+        self.flights.is_over_share(claim.instance) || !self.has_room_for_reply(now, claim)
+    }
+
+    fn is_over_share_of_credit(&mut self, claim: Claim) -> bool {
+        if self.requests_out.has(claim.cost) {
+            return false;
+        }
+        let held = self.flights.shares().of_actor(claim.instance).cost;
+        let share = self.requests_out.available_with(LOAN_MAX) / LOAN_PARTS;
+        held > 0 && held.saturating_add(claim.cost) > share
+    }
+
+    fn has_room_for_reply(&mut self, now: Instant, claim: Claim) -> bool {
+        // The peer does not announce its limit, so this node's stands for it.
+        let bytes_max = self.limits.replies_waiting_bytes_max / 4;
+        match self.flights.shares().reply_room(now, claim, bytes_max) {
+            ReplyRoom::Enough => true,
+            ReplyRoom::Lacking => false,
+            ReplyRoom::UnknownUntil(end) => {
+                self.timeout_moved |= keep_earlier(&mut self.deadline_next, end);
+                false
+            }
+        }
+    }
+
+    /// Takes credit for a call or a cast that is within its share. Returns `false` if there is not enough, or no free slot.
     pub(super) fn take_room(&mut self, key: CallKey) -> bool {
         let Some(pending) = self.calls.waiting(key) else { return false };
         let cost = self.requests_out.cost(pending.length());
         if pending.is_cast {
-            self.casts_out.has(1) && self.requests_out.take(cost) && self.casts_out.take(1)
+            self.casts_out.has(1) && self.take_credit(cost) && self.casts_out.take(1)
         } else {
-            self.flights.has_room()
-                && !pending.is_over_share(&self.flights, &self.paused)
-                && self.requests_out.take(cost)
+            self.flights.has_room() && self.take_credit(cost)
         }
+    }
+
+    /// Takes credit for a request. The reserve makes up for credit that calls hold, because those may be stuck. The credit of
+    /// casts that are stuck is returned in advance.
+    fn take_credit(&mut self, cost: u64) -> bool {
+        if self.requests_out.take(cost) {
+            return true;
+        }
+        let loan = self.flights.shares().cost().min(LOAN_MAX);
+        self.requests_out.take_with(cost, loan)
     }
 
     /// Begins a call or a cast for which credit was taken.
@@ -111,6 +165,7 @@ impl Session {
         };
         let length = pending.length();
         self.waiting_bytes = self.waiting_bytes.saturating_sub(length);
+        let claim = pending.claim(&self.requests_out);
         let body = std::mem::take(&mut pending.body);
         self.needs_receipt |= pending.is_delivery();
         let lane = LaneKey::To(pending.behind);
@@ -121,8 +176,7 @@ impl Session {
             None
         } else {
             let stage = if whole { FlightStage::Sent } else { FlightStage::Queued };
-            let cost = self.requests_out.cost(length);
-            let Some(id) = self.flights.take(stage, key, pending.behind, cost) else { return };
+            let Some(id) = self.flights.take(stage, key, claim) else { return };
             entry.state = CallState::Begun { slot: id.slot };
             Some(id)
         };
@@ -185,15 +239,14 @@ impl Session {
             reply.assembly.discard();
         }
         let stage = flight.stage;
-        let instance = flight.instance;
-        let cost = flight.cost;
+        let Claim { instance, cost, .. } = flight.claim;
         let id = CallId { slot, generation: flight.generation };
         match stage {
             FlightStage::Free => {}
             // The peer has seen nothing of the call, so its slot and its credit are free at once.
             FlightStage::Queued => {
                 self.lanes.remove_call(LaneKey::To(instance), slot);
-                self.release_flight(slot);
+                self.release_flight(slot, 0);
                 self.requests_out.give(cost);
             }
             FlightStage::Partly => {
@@ -252,10 +305,8 @@ impl Session {
 }
 
 impl Pending {
-    /// Returns `true` for a call whose actor has used up its share of the calls in flight.
-    fn is_over_share(&self, flights: &Flights, paused: &PausedActors) -> bool {
-        let is_strict = !paused.is_empty();
-        !self.is_cast && flights.is_over_share(self.instance, is_strict)
+    fn claim(&self, credit: &CreditOut) -> Claim {
+        Claim { instance: self.behind, method: self.method.hash, cost: credit.cost(self.length()) }
     }
 
     /// Returns the fields of this request's first frame. The payload is empty, because the caller appends it in pieces.

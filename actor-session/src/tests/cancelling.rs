@@ -130,7 +130,7 @@ fn a_reply_that_is_not_taken_gives_its_room_back_when_it_is_cancelled() {
 
 #[test]
 fn a_million_calls_that_are_cancelled_at_once_leave_nothing_behind() {
-    let mut pair = Pair::new();
+    let mut pair = Pair::with(Limits { calls_in_flight_max: 1024, ..Limits::default() }, Limits::default());
     let started: Vec<_> = (0..1024).map(|_| pair.call(1, 1)).collect();
     pair.settle();
     for _ in 0..1_000_000 {
@@ -144,7 +144,7 @@ fn a_million_calls_that_are_cancelled_at_once_leave_nothing_behind() {
     // All slots stay taken until the handlers have finished, cancelled or not.
     let next = pair.call(1, 5);
     pair.settle();
-    assert_eq!(pair.server.events.len(), 2 * (1024 - 16), "16 slots are kept for other actors");
+    assert_eq!(pair.server.events.len(), 2 * (1024 - 24), "24 slots are kept for other actors");
     for event in std::mem::take(&mut pair.server.events) {
         if let Event::Call(key, _) = event {
             pair.server.session.reply(key, Reply::System(SystemError::Cancelled));

@@ -84,7 +84,8 @@ fn assert_session(mut acceptor: Handshake) {
     let limits = *agreed.limits();
     assert!((1..=limits.inbound_bytes_max / 2).contains(&limits.message_length_max), "{limits:?}");
     assert!((1024..=16 * 1024).contains(&limits.chunk_length_max), "{limits:?}");
-    for slots in [limits.calls_in_flight_max, limits.casts_in_flight_max, limits.methods_max] {
+    assert!((1..=65_536).contains(&limits.calls_in_flight_max), "{limits:?}");
+    for slots in [limits.casts_in_flight_max, limits.methods_max] {
         assert!((1..=1024).contains(&slots), "{limits:?}");
     }
     assert_eq!((agreed.version(), agreed.features() & !0b11), (1, 0));

@@ -7,6 +7,7 @@ mod raw;
 
 mod boundaries;
 mod bulk;
+mod bursts;
 mod cancelling;
 mod closing;
 mod credit;

@@ -22,8 +22,9 @@ pub(super) struct Raw {
 }
 
 impl Raw {
+    /// Creates a session whose limit on calls a peer can exceed.
     pub(super) fn new() -> Self {
-        Self::with(Limits::default(), true)
+        Self::with(Limits { calls_in_flight_max: 1024, ..Limits::default() }, true)
     }
 
     pub(super) fn with(limits: Limits, checksum: bool) -> Self {

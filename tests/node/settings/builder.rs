@@ -7,7 +7,7 @@ use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::{SECOND, limits};
-use crate::support::{Worker, pair, system, worker};
+use crate::support::{Worker, pair_with, system, worker};
 
 async fn timeout_of(builder: NodeBuilder) -> Duration {
     let node = builder.start().await.unwrap();
@@ -45,7 +45,9 @@ async fn the_times_from_the_environment_outlast_later_limits() {
 
 #[tokio::test(start_paused = true)]
 async fn a_call_behind_long_polls_names_the_limit_of_calls_in_flight() {
-    let (server, client) = pair("mem://?").await;
+    let mut limits = Limits::default();
+    limits.calls_in_flight_max = 1024;
+    let (server, client) = pair_with("mem://?", limits).await;
     let (_local, remote) = worker(&server, &client).await;
     let polls = join_all((0..1100).map(|_| remote.hang().timeout(60 * SECOND).into_future()));
     let (_, error) = tokio::join!(polls, async {
