@@ -190,6 +190,12 @@ impl Flights {
         })
     }
 
+    /// Returns the actor of each call that was sent, and whose caller has given up.
+    pub(crate) fn abandoned(&self) -> Vec<u64> {
+        let abandoned = self.slots.iter().filter(|flight| flight.stage == FlightStage::Sent && flight.call.is_none());
+        abandoned.map(|flight| flight.claim.instance).collect()
+    }
+
     #[inline]
     pub(crate) fn in_flight(&self) -> usize {
         self.in_flight

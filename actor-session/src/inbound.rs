@@ -169,6 +169,12 @@ impl Inbound {
         running.map(|(id, _)| InboundKey(id)).collect()
     }
 
+    /// Returns the actor of each call that the owner is processing although the peer has cancelled it.
+    pub(crate) fn abandoned(&self) -> Vec<u64> {
+        let abandoned = self.all().filter(|(_, slot)| slot.cancelled && matches!(slot.state, InboundState::Running));
+        abandoned.map(|(_, slot)| slot.instance).collect()
+    }
+
     /// Returns the number of extra slots that wait for the peer to take an answer, or to send the rest of a call.
     pub(crate) fn extra_awaiting_peer(&self) -> usize {
         self.extra.values().filter(|slot| !matches!(slot.state, InboundState::Running)).count()

@@ -417,6 +417,20 @@ impl Session {
         self.streams.len()
     }
 
+    /// Returns the actor of each call to the peer that keeps its slot although its caller has given up.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn abandoned_calls_out(&self) -> Vec<u64> {
+        self.flights.abandoned()
+    }
+
+    /// Returns the actor of each call from the peer that still runs although its caller has given up.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn abandoned_calls_in(&self) -> Vec<u64> {
+        self.inbound.abandoned()
+    }
+
     /// Returns statistics of the session.
     #[must_use]
     pub fn stats(&self) -> SessionStats {

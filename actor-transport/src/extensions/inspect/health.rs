@@ -6,7 +6,7 @@ use super::overload::overload_problems;
 use crate::{
     extensions::cluster::state::ClusterState,
     health::{Problem, ProblemKind},
-    node::{Inner, Node, NodeStage, extension::Extension},
+    node::{Inner, Node, NodeStage, extension::Extension, link::abandoned},
 };
 
 impl Node {
@@ -56,6 +56,7 @@ pub(super) fn problems(inner: &Inner) -> Vec<Problem> {
         return vec![Problem::new(ProblemKind::ShuttingDown, blocks_readiness, ProblemKind::ShuttingDown.summary())];
     }
     let mut problems = ClusterState::of(inner).problems(inner);
+    problems.extend(abandoned::problems(inner));
     #[cfg(feature = "entities")]
     problems.extend(crate::extensions::entities::troubles::store_problems(inner));
     problems.extend(overload_problems(inner));

@@ -176,6 +176,11 @@ impl KeptActors {
         lock(&self.table).numbered.contains_key(&instance)
     }
 
+    /// Returns the name for which this instance number stands.
+    pub(crate) fn name_of_number(&self, number: u64) -> Option<String> {
+        lock(&self.table).numbered.get(&number).cloned()
+    }
+
     /// Returns the actor that has the name with this number.
     pub(crate) fn by_name_number(&self, number: u64) -> Option<AnyLocal<Node>> {
         let table = lock(&self.table);

@@ -1,5 +1,6 @@
 //! The link to one peer. Its session is shared by callers, reader and writer.
 
+pub(crate) mod abandoned;
 pub(crate) mod closing;
 pub(crate) mod guard;
 pub(crate) mod leaving;
