@@ -139,6 +139,10 @@ impl Calls {
         // Memory holds far fewer than 2^32 entries.
         let index = self.free;
         self.free = index.saturating_add(1);
+        // Many connections never have a second call in flight.
+        if self.entries.is_empty() {
+            self.entries.reserve_exact(1);
+        }
         self.entries.push(CallEntry { generation, deadline, timeout, waker: None, recipient, state });
         CallKey { index, generation }
     }
