@@ -45,6 +45,7 @@ mod remote_spawn;
 mod restartable_actors;
 mod runtime_end;
 mod settings;
+mod shared_connection;
 mod shutdown;
 mod shutdown_delivery;
 mod signals;
