@@ -190,6 +190,18 @@ impl Flights {
         })
     }
 
+    /// Returns the calls in flight whose callers still wait.
+    pub(crate) fn calls(&self) -> impl Iterator<Item = CallKey> {
+        self.slots.iter().filter_map(|flight| flight.call)
+    }
+
+    /// Notes that a call has expired. Calls then wait at their actors, which can refuse the excess in time.
+    pub(crate) fn end_batch(&mut self) {
+        if let Some(shares) = &mut self.shares {
+            shares.is_batch = Some(false);
+        }
+    }
+
     /// Returns the actor of each call that was sent, and whose caller has given up.
     pub(crate) fn abandoned(&self) -> Vec<u64> {
         let abandoned = self.slots.iter().filter(|flight| flight.stage == FlightStage::Sent && flight.call.is_none());

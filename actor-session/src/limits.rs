@@ -70,9 +70,11 @@ pub struct Limits {
     /// Beyond half of the limit, the peers that hold the most are refused with `Overloaded`.
     pub inbound_bytes_per_node_max: u64,
     /// Maximum number of calls in flight on a connection, in each direction. Further calls wait in order until their
-    /// deadline. *Announced.* Default: 65,536, which is the most. Nodes up to 0.1.5 have a default of 1,024.
+    /// deadline. *Announced.* Default: 65,000; at most 65,536. Nodes up to 0.1.5 have a default of 1,024.
     ///
-    /// The last places are kept for actors that have few calls in flight: 1,024 by default, and at least 24 from a limit of 192 on.
+    /// Unless you change this limit, a batch for one actor has only 1,024 calls in flight, while that actor answers and no call expires.
+    ///
+    /// The last places are kept for actors that have few calls in flight: one in 64, and at least 24 from a limit of 192 on.
     pub calls_in_flight_max: u32,
     /// Maximum number of casts on a connection, in each direction, that the receiver has not taken from its buffer.
     /// *Announced.* Default: 1,024; at most 65,536.
@@ -214,6 +216,8 @@ impl Limits {
     pub(crate) const MESSAGE_LENGTH_MOST: u64 = 64 * MIB;
     /// A slot takes 16 bits of a call's id.
     pub(crate) const SLOTS_MOST: u32 = 65_536;
+    /// It differs from the most, which programs choose in order to have whole batches in flight.
+    pub(crate) const CALLS_IN_FLIGHT_DEFAULT: u32 = 65_000;
     /// The slots for calls whose memory a connection keeps. Further ones take memory only during a burst.
     #[doc(hidden)]
     pub const SLOTS_KEPT: usize = 1024;
@@ -390,7 +394,7 @@ impl Default for Limits {
             chunk_length_max: 16 * 1024,
             inbound_bytes_max: 16 * MIB,
             inbound_bytes_per_node_max: 256 * MIB,
-            calls_in_flight_max: Self::SLOTS_MOST,
+            calls_in_flight_max: Self::CALLS_IN_FLIGHT_DEFAULT,
             casts_in_flight_max: 1024,
             methods_max: 1024,
             streams_max: 16_384,

@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use actor_wire::{Instant, later};
 
-/// A method may have this many calls in flight, however long its replies are.
+/// An actor or a method may have this many calls in flight without waiting for answers.
 pub(crate) const CALLS_UNCHECKED: usize = 1024;
-/// How long further calls wait for an answer that shows the length of the replies.
+/// How long further calls wait for an answer. Without one, the earlier calls count as stuck.
 const ANSWER_TIME: Duration = Duration::from_millis(250);
 /// The average length of answers covers about this many of them.
 const AVERAGED: u64 = 16;
@@ -27,10 +27,14 @@ pub(crate) struct Shares {
     methods: BTreeMap<u64, MethodShare>,
     /// The credit that all calls hold.
     cost: u64,
+    /// `true` if the calls were made at once, and none has expired. `None` until that matters.
+    pub(crate) is_batch: Option<bool>,
 }
 
 #[derive(Debug, Default, Clone, Copy)]
 pub(crate) struct ActorShare {
+    /// Until when further calls of a batch wait for the next answer.
+    waits_until: Option<Instant>,
     pub(crate) calls: usize,
     pub(crate) cost: u64,
 }
@@ -44,12 +48,12 @@ struct MethodShare {
     waits_until: Option<Instant>,
 }
 
-/// Whether the callee is likely to have room for the reply to one more call.
-pub(crate) enum ReplyRoom {
-    Enough,
-    Lacking,
-    /// No answer has arrived yet. From this time on, the method counts as slow, and so as having room.
-    UnknownUntil(Instant),
+/// When a call may begin.
+pub(crate) enum Turn {
+    Now,
+    AfterAnswer,
+    /// After an answer, or at this time.
+    AfterAnswerOr(Instant),
 }
 
 impl Shares {
@@ -70,6 +74,10 @@ impl Shares {
         if let Some(actor) = self.actors.get_mut(&claim.instance) {
             actor.calls = actor.calls.saturating_sub(1);
             actor.cost = actor.cost.saturating_sub(claim.cost);
+            // An actor that has more calls is stuck with them, whatever its other methods answer.
+            if actor.calls < CALLS_UNCHECKED {
+                actor.waits_until = None;
+            }
             if actor.calls == 0 {
                 self.actors.remove(&claim.instance);
             }
@@ -92,19 +100,29 @@ impl Shares {
         self.actors.get(&instance).copied().unwrap_or_default()
     }
 
-    /// Estimates whether the replies to a method's calls in flight stay below `bytes_max`.
+    /// Returns when a call may begin.
     ///
-    /// A callee replaces the replies that it has no room for by errors. So a batch whose replies are made faster than the network
-    /// carries them has to wait at its caller.
-    pub(crate) fn reply_room(&mut self, now: Instant, claim: Claim, bytes_max: u64) -> ReplyRoom {
-        let Some(method) = self.methods.get_mut(&claim.method).filter(|method| method.calls >= CALLS_UNCHECKED) else {
-            return ReplyRoom::Enough;
-        };
-        if let Some(length) = method.answer_length {
-            let expected = length.saturating_mul(method.calls as u64);
-            return if expected < bytes_max { ReplyRoom::Enough } else { ReplyRoom::Lacking };
+    /// The many slots are for calls that hang, and for an overloaded actor. A batch is better off at its caller, where it fills
+    /// neither the callee's memory nor a mailbox that rejects. So are calls whose replies would exceed `reply_bytes_max`,
+    /// because a callee replaces the replies that it has no room for by errors.
+    pub(crate) fn turn(&mut self, now: Instant, claim: Claim, reply_bytes_max: u64) -> Turn {
+        let actor = self.actors.get_mut(&claim.instance).filter(|actor| actor.calls >= CALLS_UNCHECKED);
+        let method = self.methods.get_mut(&claim.method).filter(|method| method.calls >= CALLS_UNCHECKED);
+        if let Some(MethodShare { calls, answer_length: Some(length), .. }) = method.as_deref()
+            && length.saturating_mul(*calls as u64) >= reply_bytes_max
+        {
+            return Turn::AfterAnswer;
         }
-        let end = *method.waits_until.get_or_insert(later(now, ANSWER_TIME));
-        if now < end { ReplyRoom::UnknownUntil(end) } else { ReplyRoom::Enough }
+        if self.is_batch != Some(true) {
+            return Turn::Now;
+        }
+        let waits_until = match (actor, method) {
+            (Some(actor), _) => &mut actor.waits_until,
+            // A batch for many actors waits only for its first answer, which shows the length of its replies.
+            (None, Some(method)) if method.answer_length.is_none() => &mut method.waits_until,
+            (None, _) => return Turn::Now,
+        };
+        let end = *waits_until.get_or_insert(later(now, ANSWER_TIME));
+        if now < end { Turn::AfterAnswerOr(end) } else { Turn::Now }
     }
 }

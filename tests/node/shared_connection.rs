@@ -4,7 +4,8 @@ use std::{future::pending, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, Bytes, CallError, Limits, Node, Outcome, Streaming, SystemError, distributed_actor, health::ProblemKind,
+    ActorRef, Bytes, CallError, Limits, Node, Outcome, Overflow, SpawnOptions, Streaming, SystemError,
+    distributed_actor, health::ProblemKind,
 };
 use futures::{StreamExt, stream};
 use tokio::{
@@ -235,6 +236,29 @@ async fn forty_thousand_calls_wait_at_their_service_and_expire_there() {
     sleep(SECOND).await;
     assert_eq!(scene.calls_at_server(), 0);
     assert_eq!(scene.server.peers()[0].session.unwrap().anomalies, 0);
+}
+
+/// A mailbox of the usual length holds all calls that a batch has in flight.
+#[tokio::test(start_paused = true)]
+async fn a_batch_waits_at_its_caller_while_its_actor_answers() {
+    let scene = Scene::new().await;
+    let actor = scene.service(&scene.server.spawn_with(Desk, SpawnOptions::new().overflow(Overflow::Reject)));
+    let results = futures::future::join_all((0..5000).map(|_| actor.finish_after(SECOND / 1000))).await;
+    assert_eq!(results.into_iter().find(Result::is_err), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_hangs_holds_up_other_methods_only_for_a_moment_and_calls_that_pile_up_not_at_all() {
+    for (at_once, wait_max) in [(2000, 6 * TICK), (100, TICK)] {
+        let scene = Scene::new().await;
+        let server = scene.service(&scene.server.spawn_cloned(Desk));
+        let mut calls = JoinSet::new();
+        for _ in 0..4000 / at_once {
+            hang(&mut calls, &server, at_once, 0);
+            sleep(TICK).await;
+            server.make(0).timeout(wait_max).await.unwrap();
+        }
+    }
 }
 
 /// All replies together are more than a server keeps for a client.

@@ -11,6 +11,7 @@ mod leaving;
 mod pausing;
 mod receive;
 mod requests;
+mod room;
 mod timeouts;
 mod transmit;
 

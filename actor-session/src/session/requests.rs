@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use actor_wire::{EncodeBuffer, Instant, SystemError};
 use bytes::Bytes;
 
-use super::{Session, calls::remaining_ms, keep_earlier, pausing::Resumed};
+use super::{Session, calls::remaining_ms, pausing::Resumed};
 use crate::{
     byte_stream::ByteStreamId,
-    credit::{CreditOut, RESERVE},
+    credit::CreditOut,
     event::{CallKey, Delivery, ReplyBody},
     flights::FlightStage,
     frame::{CallId, Frame, Request},
@@ -17,13 +17,8 @@ use crate::{
     passing::Candidate,
     reply_bytes::COPIED_MAX,
     request::{CallState, Pending, Queued},
-    shares::{Claim, ReplyRoom},
+    shares::Claim,
 };
-
-/// How much of the reserve of credit may be used for some actors while the calls of others hold the rest, in bytes.
-const LOAN_MAX: u64 = RESERVE / 2;
-/// The calls of one actor may hold one of this many parts of what is left of that loan.
-const LOAN_PARTS: u64 = 16;
 
 impl Session {
     /// Begins waiting calls and casts while there is room for them. Those to one actor keep their order.
@@ -97,63 +92,6 @@ impl Session {
         }
         self.waiting.pop_front();
         true
-    }
-
-    /// Returns `true` if a waiting request has to leave the room that is left to other actors.
-    pub(super) fn is_over_share(&mut self, now: Instant, key: CallKey) -> bool {
-        let Some(pending) = self.calls.waiting(key) else { return false };
-        let is_cast = pending.is_cast;
-        let claim = pending.claim(&self.requests_out);
-        if self.is_over_share_of_credit(claim) {
-            return true;
-        }
-        if is_cast || !self.flights.is_crowded() {
-            return false;
-        }
-        self.flights.is_over_share(claim.instance) || !self.has_room_for_reply(now, claim)
-    }
-
-    fn is_over_share_of_credit(&mut self, claim: Claim) -> bool {
-        if self.requests_out.has(claim.cost) {
-            return false;
-        }
-        let held = self.flights.shares().of_actor(claim.instance).cost;
-        let share = self.requests_out.available_with(LOAN_MAX) / LOAN_PARTS;
-        held > 0 && held.saturating_add(claim.cost) > share
-    }
-
-    fn has_room_for_reply(&mut self, now: Instant, claim: Claim) -> bool {
-        // The peer does not announce its limit, so this node's stands for it.
-        let bytes_max = self.limits.replies_waiting_bytes_max / 4;
-        match self.flights.shares().reply_room(now, claim, bytes_max) {
-            ReplyRoom::Enough => true,
-            ReplyRoom::Lacking => false,
-            ReplyRoom::UnknownUntil(end) => {
-                self.timeout_moved |= keep_earlier(&mut self.deadline_next, end);
-                false
-            }
-        }
-    }
-
-    /// Takes credit for a call or a cast that is within its share. Returns `false` if there is not enough, or no free slot.
-    pub(super) fn take_room(&mut self, key: CallKey) -> bool {
-        let Some(pending) = self.calls.waiting(key) else { return false };
-        let cost = self.requests_out.cost(pending.length());
-        if pending.is_cast {
-            self.casts_out.has(1) && self.take_credit(cost) && self.casts_out.take(1)
-        } else {
-            self.flights.has_room() && self.take_credit(cost)
-        }
-    }
-
-    /// Takes credit for a request. The reserve makes up for credit that calls hold, because those may be stuck. The credit of
-    /// casts that are stuck is returned in advance.
-    fn take_credit(&mut self, cost: u64) -> bool {
-        if self.requests_out.take(cost) {
-            return true;
-        }
-        let loan = self.flights.shares().cost().min(LOAN_MAX);
-        self.requests_out.take_with(cost, loan)
     }
 
     /// Begins a call or a cast for which credit was taken.
@@ -305,7 +243,7 @@ impl Session {
 }
 
 impl Pending {
-    fn claim(&self, credit: &CreditOut) -> Claim {
+    pub(super) fn claim(&self, credit: &CreditOut) -> Claim {
         Claim { instance: self.behind, method: self.method.hash, cost: credit.cost(self.length()) }
     }
 

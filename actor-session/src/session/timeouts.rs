@@ -121,6 +121,7 @@ impl Session {
             let (overdue, next) = self.calls.overdue(now);
             self.deadline_next = next;
             for key in overdue {
+                self.flights.end_batch();
                 self.end_overdue(key);
             }
             self.begin_waiting(now);

@@ -16,7 +16,7 @@ fn size(session: &Session) -> usize {
 }
 
 fn with_all_slots() -> Raw {
-    let mut raw = Raw::with(Limits::default(), true);
+    let mut raw = Raw::with(Limits { calls_in_flight_max: 65_536, ..Limits::default() }, true);
     raw.send(&define(0)).unwrap();
     raw
 }

@@ -66,13 +66,13 @@ impl Episode {
     /// Notes that a call which began late has missed its deadline.
     ///
     /// One miss does not harm the calls that are queued already. But if misses go on while new calls wait, the queued calls that
-    /// have no more time would miss as well, and the actor would do nothing useful for a whole timeout.
+    /// have about as much time would miss as well, and the actor would do nothing useful for a whole timeout.
     pub(super) fn note_miss(&mut self, call: Arrival, now: Instant) {
         self.has_caught_up = false;
         let first = Behind { since: now, has_new_calls: false, hopeless_timeout: Duration::ZERO };
         let behind = self.behind.get_or_insert(first);
         if behind.has_new_calls {
-            behind.hopeless_timeout = behind.hopeless_timeout.max(call.timeout);
+            behind.hopeless_timeout = behind.hopeless_timeout.max(call.timeout.saturating_mul(2));
         }
     }
 
