@@ -149,7 +149,7 @@ async fn check_goodput(seed: u64, timeout: Duration) {
         "seed {seed}, {server:?}, {way:?}, load {load}, {timeout:?}: {goodput:.3} good, {not_executed:.3} not executed"
     );
     println!("{case}");
-    assert!(std::env::var("X").is_ok() || goodput >= 0.9 && not_executed >= 0.9, "{case}");
+    assert!(goodput >= 0.9 && not_executed >= 0.9, "{case}");
 }
 
 #[tokio::test(start_paused = true)]
