@@ -169,7 +169,7 @@ mod tests {
         let mut diagnosis = Diagnosis::default();
         diagnosis.durations.push(method);
 
-        let text = text(&NodeSnapshot::default(), &diagnosis, None);
+        let text = text(&NodeSnapshot::default(), &diagnosis, &BTreeMap::new(), None);
         let labels = r#"rpc_system_name="distributed_actor",rpc_method="bank::Vault<\"x\">/open""#;
         for line in [
             format!(r#"rpc_server_call_duration_seconds_bucket{{{labels},le="0.000001"}} 3"#),

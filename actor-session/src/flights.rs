@@ -6,7 +6,7 @@ use super::{
     event::CallKey,
     frame::CallId,
     limits::Limits,
-    shares::{CALLS_UNCHECKED, Claim, Shares},
+    shares::{Batch, Claim, Shares},
 };
 
 /// One in this many slots is kept for the actors that have few calls in flight.
@@ -54,11 +54,12 @@ pub(crate) struct Flights {
     /// Slots that become free when a stream has arrived up to a position, as (stream, position, slot). A later call can
     /// use another stream, and must not arrive before the earlier call in its slot.
     freed_later: Vec<(usize, u64, u16)>,
-    limit: usize,
+    usual_limit: u32,
+    wide_limit: u32,
+    /// `true` while the connection has more room than usual: see `session/room.rs`.
+    is_wide: bool,
     in_flight: usize,
-    /// The number of slots that are kept for actors with few calls in flight.
-    reserved: usize,
-    /// With this many calls in flight, an actor or a method may have used up its share.
+    /// With this many calls in flight, the free slots are kept for actors that have few.
     crowded_from: usize,
     /// Counted only from the time at which something is scarce, until no more than `counted_until` calls are in flight.
     shares: Option<Box<Shares>>,
@@ -66,16 +67,15 @@ pub(crate) struct Flights {
 }
 
 impl Flights {
-    pub(crate) fn new(limit: u32) -> Self {
-        let limit = limit as usize;
-        let reserved = (limit / RESERVED_PART).max(RESERVED_MIN).min(limit / 8);
-        let crowded_from = limit.saturating_sub(reserved).min(CALLS_UNCHECKED);
-        Self { limit, reserved, crowded_from, ..Self::default() }
+    pub(crate) fn new(usual_limit: u32, wide_limit: u32) -> Self {
+        let mut flights = Self { usual_limit, wide_limit, ..Self::default() };
+        flights.set_reserve();
+        flights
     }
 
     #[inline]
     pub(crate) fn has_room(&self) -> bool {
-        self.next_slot().is_some()
+        self.in_flight < self.limit() && self.next_slot().is_some()
     }
 
     /// Returns `true` if so many calls are in flight that the next one has to be compared with its share.
@@ -86,8 +86,8 @@ impl Flights {
 
     /// Returns `true` if the free slots are reserved for other actors than this one. Each gets two thirds of what is left.
     pub(crate) fn is_over_share(&mut self, instance: u64) -> bool {
-        let free = self.limit.saturating_sub(self.in_flight);
-        (1..=self.reserved).contains(&free) && self.shares().of_actor(instance).calls >= free.saturating_mul(2)
+        let free = self.limit().saturating_sub(self.in_flight);
+        self.is_crowded() && free > 0 && self.shares().of_actor(instance).calls >= free.saturating_mul(2)
     }
 
     /// Returns what the calls in flight hold.
@@ -108,7 +108,7 @@ impl Flights {
         if let Some(slot) = self.free.last().or_else(|| self.free_extra.last()) {
             return Some(*slot);
         }
-        if self.slots.len() < self.limit { u16::try_from(self.slots.len()).ok() } else { None }
+        if self.slots.len() < self.limit() { u16::try_from(self.slots.len()).ok() } else { None }
     }
 
     /// Takes a slot. The one that became free last is reused first, so that few slots are touched if few are needed.
@@ -146,7 +146,7 @@ impl Flights {
     /// Frees a slot. If the peer may have seen the call, its id is not used again. `arrived` returns how many bytes of
     /// a stream have arrived.
     #[inline(always)]
-    pub(crate) fn release(&mut self, slot: u16, reply_length: u64, arrived: impl FnOnce(usize) -> u64) {
+    pub(crate) fn release(&mut self, slot: u16, arrived: impl FnOnce(usize) -> u64) {
         let Some(flight) = self.slots.get_mut(usize::from(slot)) else { return };
         match flight.stage {
             FlightStage::Free => return,
@@ -156,14 +156,15 @@ impl Flights {
         flight.stage = FlightStage::Free;
         flight.call = None;
         flight.reply = None;
+        let bulk_end = flight.bulk_end.take();
         self.in_flight = self.in_flight.wrapping_sub(1);
         if let Some(shares) = &mut self.shares {
-            shares.remove(flight.claim, reply_length);
+            shares.remove(flight.claim);
             if self.in_flight <= self.counted_until {
-                self.shares = None;
+                self.relax();
             }
         }
-        match flight.bulk_end.take() {
+        match bulk_end {
             Some((stream, end)) if end > arrived(stream) => self.freed_later.push((stream, end, slot)),
             _ => self.set_free(slot),
         }
@@ -195,11 +196,25 @@ impl Flights {
         self.slots.iter().filter_map(|flight| flight.call)
     }
 
-    /// Notes that a call has expired. Calls then wait at their actors, which can refuse the excess in time.
-    pub(crate) fn end_batch(&mut self) {
-        if let Some(shares) = &mut self.shares {
-            shares.is_batch = Some(false);
-        }
+    pub(crate) fn batch(&mut self) -> Option<&mut Batch> {
+        self.shares.as_mut()?.batch.as_mut()
+    }
+
+    /// Returns `true` if the next call takes a reserved slot, and leaves others free.
+    pub(crate) fn is_within_reserve(&self) -> bool {
+        self.is_crowded() && self.in_flight.saturating_add(1) < self.limit()
+    }
+
+    pub(crate) fn is_wide(&self) -> bool {
+        self.is_wide
+    }
+
+    /// Opens all slots, until most of the calls in flight have ended.
+    pub(crate) fn widen(&mut self) {
+        self.shares().batch = None;
+        self.counted_until = self.in_flight / 4;
+        self.is_wide = true;
+        self.set_reserve();
     }
 
     /// Returns the actor of each call that was sent, and whose caller has given up.
@@ -211,6 +226,24 @@ impl Flights {
     #[inline]
     pub(crate) fn in_flight(&self) -> usize {
         self.in_flight
+    }
+
+    fn limit(&self) -> usize {
+        if self.is_wide { self.wide_limit as usize } else { self.usual_limit as usize }
+    }
+
+    fn set_reserve(&mut self) {
+        let limit = self.limit();
+        let reserved = (limit / RESERVED_PART).max(RESERVED_MIN).min(limit / 8);
+        self.crowded_from = limit.saturating_sub(reserved);
+    }
+
+    /// Returns to the usual room, because nothing is scarce any more.
+    #[cold]
+    fn relax(&mut self) {
+        self.shares = None;
+        self.is_wide = false;
+        self.set_reserve();
     }
 
     #[cold]

@@ -72,7 +72,7 @@ pub struct Limits {
     /// Maximum number of calls in flight on a connection, in each direction. Further calls wait in order until their
     /// deadline. *Announced.* Default: 65,000; at most 65,536. Nodes up to 0.1.5 have a default of 1,024.
     ///
-    /// Unless you change this limit, a batch for one actor has only 1,024 calls in flight, while that actor answers and no call expires.
+    /// With the default, a caller uses more than 1,024 places only for calls that pile up at a slow actor. A batch waits at its caller.
     ///
     /// The last places are kept for actors that have few calls in flight: one in 64, and at least 24 from a limit of 192 on.
     pub calls_in_flight_max: u32,
@@ -217,7 +217,7 @@ impl Limits {
     /// A slot takes 16 bits of a call's id.
     pub(crate) const SLOTS_MOST: u32 = 65_536;
     /// It differs from the most, which programs choose in order to have whole batches in flight.
-    pub(crate) const CALLS_IN_FLIGHT_DEFAULT: u32 = 65_000;
+    const CALLS_IN_FLIGHT_DEFAULT: u32 = 65_000;
     /// The slots for calls whose memory a connection keeps. Further ones take memory only during a burst.
     #[doc(hidden)]
     pub const SLOTS_KEPT: usize = 1024;
@@ -289,6 +289,12 @@ impl Limits {
         follow!(write_stall_max, limits.silence_max);
         follow!(message_stall_max, limits.silence_max);
         limits
+    }
+
+    /// Returns how many calls a batch may have in flight. A program that has chosen its limit gets that many.
+    pub(crate) fn usual_calls_in_flight(&self) -> u32 {
+        let is_chosen = self.calls_in_flight_max != Self::CALLS_IN_FLIGHT_DEFAULT;
+        if is_chosen { self.calls_in_flight_max } else { Self::SLOTS_KEPT as u32 }
     }
 
     /// Slows the pings of a connection down to what its peer accepts, and leaves the peer time to answer them.

@@ -7,16 +7,16 @@ use std::task::Waker;
 
 /// From this many queued bytes on, a stream has to wait until its own items have left.
 const CROWDED: u64 = 1024 * 1024;
-/// The room for short batches, and that for long ones, in bytes. The last batch may exceed it.
+/// The room for each class of batches, in bytes. The last batch may exceed it.
 const ROOM: u64 = 2 * CROWDED;
-/// The longest short batch, in bytes. Small items fill a batch to a little more than a chunk.
-const SHORT_MAX: u64 = 32 * 1024;
+/// The longest batch of each class but the last, in bytes. Small items fill a batch to a little more than a chunk.
+const CLASSES: [u64; 4] = [4 << 10, 24 << 10, 128 << 10, 768 << 10];
 
-/// Short and long batches have separate room, because a single long one can fill its room for a long time.
+/// Batches of very different lengths have separate rooms, because long ones fill theirs for a long time.
 #[derive(Debug, Default)]
 pub(crate) struct QueuedItems {
-    short: Room,
-    long: Room,
+    /// By class. Empty on a connection without streams.
+    rooms: Vec<Room>,
 }
 
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ impl QueuedItems {
 
     /// Counts a batch. Returns `false` if it has to wait: `waker` is then woken when there is room.
     pub(crate) fn add(&mut self, length: u64, waker: &Waker) -> bool {
-        let room = self.room_for(length);
+        let Some(room) = self.room_for(length) else { return true };
         if room.used >= ROOM || !room.waiting.is_empty() {
             room.waiting.push(waker.clone());
             return false;
@@ -50,7 +50,7 @@ impl QueuedItems {
 
     /// Removes a batch that has left, and adds the tasks that may go on to `wakers`.
     pub(crate) fn remove(&mut self, length: u64, wakers: &mut Vec<Waker>) {
-        let room = self.room_for(length);
+        let Some(room) = self.room_for(length) else { return };
         room.used = room.used.saturating_sub(length);
         if room.used < ROOM / 2 {
             wakers.append(&mut room.waiting);
@@ -58,10 +58,11 @@ impl QueuedItems {
     }
 
     fn bytes(&self) -> u64 {
-        self.short.used.saturating_add(self.long.used)
+        self.rooms.iter().map(|room| room.used).sum()
     }
 
-    fn room_for(&mut self, length: u64) -> &mut Room {
-        if length <= SHORT_MAX { &mut self.short } else { &mut self.long }
+    fn room_for(&mut self, length: u64) -> Option<&mut Room> {
+        self.rooms.resize_with(const { CLASSES.len() + 1 }, Room::default);
+        self.rooms.get_mut(CLASSES.partition_point(|longest| *longest < length))
     }
 }

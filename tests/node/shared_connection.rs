@@ -41,13 +41,19 @@ impl Desk {
     }
 
     #[distributed]
+    async fn make_after(&self, time: Duration, length: usize) -> Bytes {
+        sleep(time).await;
+        load(length)
+    }
+
+    #[distributed]
     fn download(&self, length: usize) -> Streaming<Bytes> {
         Streaming::new(stream::repeat(load(length)))
     }
 
     #[distributed]
-    fn ticks(&self) -> Streaming<u8> {
-        Streaming::new(stream::repeat(0).then(|item| async move {
+    fn ticks(&self, length: usize) -> Streaming<Bytes> {
+        Streaming::new(stream::repeat(load(length)).then(|item| async move {
             sleep(TICK).await;
             item
         }))
@@ -137,7 +143,8 @@ impl Hanging {
         let mut hanging = JoinSet::new();
         let mut others = JoinSet::new();
         for _ in 0..self.ticks {
-            for actor in turns.by_ref().take(self.per_tick).cloned() {
+            for actor in turns.by_ref().take(self.per_tick) {
+                let actor = actor.clone();
                 let load = load.clone();
                 hanging.spawn(async move { actor.hang(load).timeout(self.timeout).await });
             }
@@ -240,10 +247,11 @@ async fn forty_thousand_calls_wait_at_their_service_and_expire_there() {
 
 /// A mailbox of the usual length holds all calls that a batch has in flight.
 #[tokio::test(start_paused = true)]
-async fn a_batch_waits_at_its_caller_while_its_actor_answers() {
+async fn a_batch_waits_at_its_caller() {
     let scene = Scene::new().await;
     let actor = scene.service(&scene.server.spawn_with(Desk, SpawnOptions::new().overflow(Overflow::Reject)));
-    let results = futures::future::join_all((0..5000).map(|_| actor.finish_after(SECOND / 1000))).await;
+    let time_of = |number| if number == 0 { SECOND } else { SECOND / 1000 };
+    let results = futures::future::join_all((0..5000).map(|number| actor.finish_after(time_of(number)))).await;
     assert_eq!(results.into_iter().find(Result::is_err), None);
 }
 
@@ -264,15 +272,34 @@ async fn a_batch_that_hangs_holds_up_other_methods_only_for_a_moment_and_calls_t
 /// All replies together are more than a server keeps for a client.
 #[tokio::test(start_paused = true)]
 async fn a_batch_of_calls_with_long_replies_waits_for_a_slow_network() {
-    let scene = Scene::new().await;
-    scene.network.bandwidth(&scene.server, &scene.client, Some(50_000_000));
-    let actor = scene.actor().await;
-    let mut calls = JoinSet::new();
-    for _ in 0..8000 {
-        let actor = actor.clone();
-        calls.spawn(async move { actor.make(15_000).await.map(drop) });
+    for (servers, time) in [(1, Duration::ZERO), (1, 6 * TICK), (100, 6 * TICK)] {
+        let scene = Scene::new().await;
+        scene.network.bandwidth(&scene.server, &scene.client, Some(20_000_000));
+        let servers: Vec<_> = (0..servers).map(|_| scene.service(&scene.server.spawn_cloned(Desk))).collect();
+        let mut calls = JoinSet::new();
+        for server in servers.into_iter().cycle().take(4000) {
+            calls.spawn(async move { server.make_after(time, 30_000).await.map(drop) });
+        }
+        assert_eq!(calls.join_all().await.into_iter().find(Result::is_err), None);
     }
-    assert_eq!(calls.join_all().await.into_iter().find(Result::is_err), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_method_that_hangs_for_some_calls_serves_the_others() {
+    for at_once in [50, 1500] {
+        let scene = Scene::new().await;
+        let servers = [(); 2].map(|()| scene.service(&scene.server.spawn_cloned(Desk)));
+        let mut calls = JoinSet::new();
+        for _ in 0..1500 / at_once {
+            for server in vec![servers[0].clone(); at_once] {
+                calls.spawn(async move { server.make_after(60 * SECOND, 0).await });
+            }
+            sleep(3 * TICK).await;
+            for server in &servers {
+                server.make_after(Duration::ZERO, 20_000).timeout(4 * TICK).await.unwrap();
+            }
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -281,7 +308,7 @@ async fn a_subscription_goes_on_beside_downloads_which_take_turns() {
         for scene in [Scene::new().await, Scene::reversed().await] {
             scene.network.bandwidth(&scene.server, &scene.client, Some(10_000_000));
             let actor = scene.actor().await;
-            let mut ticks = actor.ticks().await.unwrap();
+            let mut ticks = actor.ticks(if count == 3 { 40_000 } else { 1 }).await.unwrap();
             let end = Instant::now() + 2 * SECOND;
             let mut downloads = JoinSet::new();
             for _ in 0..count {
@@ -301,7 +328,9 @@ async fn a_subscription_goes_on_beside_downloads_which_take_turns() {
 
 #[tokio::test(start_paused = true)]
 async fn health_shows_complete_calls_whose_callers_have_given_up() {
-    for (scene, count) in [(Scene::new().await, 300), (Scene::new().await, 1500), (Scene::with_places(16).await, 8)] {
+    for (scene, count) in
+        [(Scene::new().await, 300), (Scene::with_places(2000).await, 1000), (Scene::with_places(16).await, 8)]
+    {
         let server = scene.service(&scene.server.spawn_cloned(Desk));
         let mut calls = JoinSet::new();
         for _ in 0..count {

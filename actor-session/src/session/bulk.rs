@@ -106,9 +106,9 @@ impl Session {
 
     /// Releases the slot of a call that has ended. The slot becomes free when everything sent for the call has arrived.
     #[inline(always)]
-    pub(super) fn release_flight(&mut self, slot: u16, reply_length: u64) {
+    pub(super) fn release_flight(&mut self, slot: u16) {
         let bulk = &self.wire.bulk;
-        self.flights.release(slot, reply_length, |stream| bulk.get(stream).map_or(0, |bulk| bulk.arrived));
+        self.flights.release(slot, |stream| bulk.get(stream).map_or(0, |bulk| bulk.arrived));
     }
 
     /// Tells the peer that a call was cancelled. This is sent on the same stream as the call, after it.

@@ -82,7 +82,7 @@ impl Session {
             && self.requests_out.take(cost)
         {
             let key = self.calls.insert(deadline, call.timeout, recipient, CallState::Begun { slot });
-            let claim = Claim { instance: call.instance, method: call.method.hash, cost };
+            let claim = Claim { instance: call.instance, cost };
             if let Some(id) = self.flights.take(FlightStage::Sent, key, claim) {
                 let method = self.method_index(None, &call.method);
                 let request = request_of(method, millis(remaining), call, payload);
@@ -382,6 +382,7 @@ impl Session {
         let key = self.calls.insert(expires, call.timeout, recipient, CallState::Waiting(Box::new(pending)));
         self.waiting.push_back(key);
         self.begin_waiting(now);
+        self.note_wait(now, key);
         key
     }
 

@@ -137,7 +137,7 @@ impl Session {
             None => {
                 check_whole(payload, self.agreed.chunk_length_max)?;
                 let call = flight.call;
-                self.release_flight(id.slot, cost);
+                self.release_flight(id.slot);
                 match call {
                     Some(key) => {
                         self.unconfirmed.call_answered(key.generation);
@@ -179,7 +179,7 @@ impl Session {
             self.lanes.remove_call(LaneKey::To(instance), id.slot);
             self.tell_cancelled(id);
         }
-        self.release_flight(id.slot, 0);
+        self.release_flight(id.slot);
         if let Some(key) = call {
             self.finish(key, Err(error), 0);
         }
@@ -282,7 +282,7 @@ impl Session {
         let call = flight.call;
         if let Some(Partial { head: thrown, cost, assembly }) = Partial::complete(&mut flight.reply, now, payload)? {
             self.is_partial = false;
-            self.release_flight(id.slot, cost);
+            self.release_flight(id.slot);
             match (assembly.finish(), call) {
                 (Some(body), Some(key)) => self.finish(key, Ok(reply_body(thrown, body)), cost),
                 _ => self.replies_in.consume(cost),

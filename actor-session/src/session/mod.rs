@@ -285,7 +285,8 @@ impl Session {
         let probes = Probes::new(now, are_probes_counted);
         self.keepalive = Some(Keepalive::new(now, probes));
         self.hearsay = Some(Rate::new(now));
-        self.flights = Flights::new(limits.calls_in_flight_max);
+        let usual_slots = self.limits.usual_calls_in_flight().min(limits.calls_in_flight_max);
+        self.flights = Flights::new(usual_slots, limits.calls_in_flight_max);
         self.inbound = Inbound::new(limits.calls_in_flight_max);
         self.requests_out = CreditOut::with_reserve(window, reserve);
         self.replies_out = CreditOut::with_reserve(window, reserve);

@@ -96,6 +96,7 @@ impl Session {
 
     /// Begins a call or a cast for which credit was taken.
     pub(super) fn begin(&mut self, now: Instant, key: CallKey) {
+        self.note_begin(now);
         let Some(entry) = self.calls.get_mut(key) else { return };
         // Slot 0 is a placeholder. A call gets its real slot below, and a cast ends there.
         let CallState::Waiting(mut pending) = std::mem::replace(&mut entry.state, CallState::Begun { slot: 0 }) else {
@@ -184,7 +185,7 @@ impl Session {
             // The peer has seen nothing of the call, so its slot and its credit are free at once.
             FlightStage::Queued => {
                 self.lanes.remove_call(LaneKey::To(instance), slot);
-                self.release_flight(slot, 0);
+                self.release_flight(slot);
                 self.requests_out.give(cost);
             }
             FlightStage::Partly => {
@@ -244,7 +245,7 @@ impl Session {
 
 impl Pending {
     pub(super) fn claim(&self, credit: &CreditOut) -> Claim {
-        Claim { instance: self.behind, method: self.method.hash, cost: credit.cost(self.length()) }
+        Claim { instance: self.behind, cost: credit.cost(self.length()) }
     }
 
     /// Returns the fields of this request's first frame. The payload is empty, because the caller appends it in pieces.

@@ -1,4 +1,11 @@
 //! Whether a waiting request may take a slot and credit, or has to leave them to others.
+//!
+//! Calls that hang keep their slots and their credit, and an overloaded actor can refuse only the calls that reach it. So a connection
+//! that is full *widens*: it opens all its slots, and borrows from the reserve of credit.
+//!
+//! It does not for a *batch*, whose calls were made at once. These are better off at their caller. At the callee, they could fill its
+//! memory, its room for replies, or a mailbox that rejects. A batch widens the connection only if a call expires, or if it stands
+//! still while other requests wait behind it.
 
 use std::time::Duration;
 
@@ -8,8 +15,7 @@ use super::{Session, keep_earlier};
 use crate::{
     credit::RESERVE,
     event::CallKey,
-    limits::Limits,
-    shares::{Claim, Turn},
+    shares::{Batch, Claim},
 };
 
 /// How much of the reserve of credit may be used for some actors while the calls of others hold the rest, in bytes.
@@ -18,6 +24,8 @@ const LOAN_MAX: u64 = RESERVE / 2;
 const LOAN_PARTS: u64 = 16;
 /// Calls are a batch if most of those in flight were made within this time.
 const BATCH_TIME: Duration = Duration::from_millis(100);
+/// How long a batch that stands still may hold up other requests.
+const STANDSTILL_MAX: Duration = Duration::from_millis(250);
 
 impl Session {
     /// Returns `true` if a waiting request has to leave the room that is left to other actors.
@@ -25,17 +33,20 @@ impl Session {
         let Some(pending) = self.calls.waiting(key) else { return false };
         let is_cast = pending.is_cast;
         let claim = pending.claim(&self.requests_out);
-        if self.is_over_share_of_credit(claim) {
-            return true;
+        let method = pending.method.hash;
+        let is_full = self.flights.is_crowded() || (self.flights.in_flight() > 0 && !self.requests_out.has(claim.cost));
+        if is_full && !self.flights.is_wide() && self.flights.batch().is_none() {
+            if self.is_part_of_batch(now, key) {
+                self.flights.shares().batch = Some(Batch { method, moved_at: now, holds_up_others: false });
+            } else {
+                self.flights.widen();
+            }
         }
-        if is_cast || !self.flights.is_crowded() {
-            return false;
-        }
-        self.flights.is_over_share(claim.instance) || self.waits_for_answers(now, key, claim)
+        self.is_over_share_of_credit(claim) || (!is_cast && self.flights.is_over_share(claim.instance))
     }
 
     fn is_over_share_of_credit(&mut self, claim: Claim) -> bool {
-        if self.requests_out.has(claim.cost) {
+        if self.requests_out.has(claim.cost) || !self.flights.is_wide() {
             return false;
         }
         let held = self.flights.shares().of_actor(claim.instance).cost;
@@ -43,36 +54,47 @@ impl Session {
         held > 0 && held.saturating_add(claim.cost) > share
     }
 
-    /// Returns `true` if a call waits for answers to earlier ones, although slots are free: see [`Shares::turn`].
-    ///
-    /// [`Shares::turn`]: crate::shares::Shares::turn
-    fn waits_for_answers(&mut self, now: Instant, key: CallKey, claim: Claim) -> bool {
-        // A program that has chosen its limit gets that many calls in flight.
-        if self.limits.calls_in_flight_max != Limits::CALLS_IN_FLIGHT_DEFAULT {
-            return false;
+    /// Returns `true` if most calls in flight were made just before this request. Otherwise they have piled up at a slow actor.
+    fn is_part_of_batch(&mut self, now: Instant, key: CallKey) -> bool {
+        let mut made_at = |key| self.calls.get_mut(key).and_then(|call| call.deadline.checked_sub(call.timeout));
+        let made = made_at(key).unwrap_or(now);
+        // A request that has waited already is the rest of a batch, whose calls in flight were answered together.
+        if later(made, BATCH_TIME) <= now {
+            return true;
         }
-        if self.flights.shares().is_batch.is_none() {
-            let is_batch = self.is_part_of_batch(key);
-            self.flights.shares().is_batch = Some(is_batch);
-        }
-        // The peer does not announce its limit, so this node's stands for it.
-        let reply_bytes_max = self.limits.replies_waiting_bytes_max / 4;
-        match self.flights.shares().turn(now, claim, reply_bytes_max) {
-            Turn::Now => false,
-            Turn::AfterAnswer => true,
-            Turn::AfterAnswerOr(time) => {
-                self.timeout_moved |= keep_earlier(&mut self.deadline_next, time);
-                true
-            }
+        let recent = self.flights.calls().filter_map(made_at).filter(|earlier| later(*earlier, BATCH_TIME) > made);
+        recent.count() > self.flights.in_flight() / 2
+    }
+
+    /// Notes whether a new request that could not begin is held up by a batch to which it does not belong.
+    pub(super) fn note_wait(&mut self, now: Instant, key: CallKey) {
+        let Some(batch) = self.flights.batch() else { return };
+        let Some(pending) = self.calls.waiting(key) else { return };
+        if pending.method.hash != batch.method || now >= later(batch.moved_at, BATCH_TIME) {
+            batch.holds_up_others = true;
+            self.timeout_moved |= keep_earlier(&mut self.deadline_next, later(batch.moved_at, STANDSTILL_MAX));
         }
     }
 
-    /// Returns `true` if most calls in flight were made just before this one. Otherwise they have piled up at a slow actor.
-    fn is_part_of_batch(&mut self, key: CallKey) -> bool {
-        let mut made_at = |key| self.calls.get_mut(key).and_then(|call| call.deadline.checked_sub(call.timeout));
-        let Some(made) = made_at(key) else { return true };
-        let recent = self.flights.calls().filter_map(made_at).filter(|earlier| later(*earlier, BATCH_TIME) > made);
-        recent.count() > self.flights.in_flight() / 2
+    /// Notes that the batch moves, unless the request that begins only passes it.
+    pub(super) fn note_begin(&mut self, now: Instant) {
+        if !self.flights.is_within_reserve()
+            && let Some(batch) = self.flights.batch()
+        {
+            batch.moved_at = now;
+            batch.holds_up_others = false;
+        }
+    }
+
+    /// Widens the connection if calls have `expired` beside a batch, or if that has held up others for too long.
+    pub(super) fn check_batch(&mut self, now: Instant, expired: usize) {
+        let Some(batch) = self.flights.batch() else { return };
+        let end = later(batch.moved_at, STANDSTILL_MAX);
+        if expired > 0 || (batch.holds_up_others && now >= end) {
+            self.flights.widen();
+        } else if batch.holds_up_others {
+            keep_earlier(&mut self.deadline_next, end);
+        }
     }
 
     /// Takes credit for a call or a cast that is within its share. Returns `false` if there is not enough, or no free slot.
@@ -91,6 +113,9 @@ impl Session {
     fn take_credit(&mut self, cost: u64) -> bool {
         if self.requests_out.take(cost) {
             return true;
+        }
+        if !self.flights.is_wide() {
+            return false;
         }
         let loan = self.flights.shares().cost().min(LOAN_MAX);
         self.requests_out.take_with(cost, loan)

@@ -120,8 +120,8 @@ impl Session {
         if self.deadline_next.is_some_and(|deadline| deadline <= now) {
             let (overdue, next) = self.calls.overdue(now);
             self.deadline_next = next;
+            self.check_batch(now, overdue.len());
             for key in overdue {
-                self.flights.end_batch();
                 self.end_overdue(key);
             }
             self.begin_waiting(now);

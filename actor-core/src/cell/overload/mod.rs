@@ -64,7 +64,10 @@ pub fn overloaded_actors<S: ActorSystem>(statistics: &Statistics) -> Vec<Overloa
 /// Returns `true` if a call that begins `now` has waited for half of its time.
 #[inline]
 pub(super) fn is_late(header: &Header, now: Instant) -> bool {
-    header.deadline.is_some_and(|deadline| deadline.saturating_duration_since(now) <= header.timeout / 2)
+    let Some(deadline) = header.deadline else { return false };
+    let left = deadline.saturating_duration_since(now);
+    // Whole seconds are cheaper to compare, and settle it for most calls.
+    left.as_secs() <= header.timeout.as_secs() / 2 && left <= header.timeout / 2
 }
 
 /// A call that is about to be queued, and the times at which it may have to be refused.
