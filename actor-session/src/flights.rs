@@ -85,9 +85,17 @@ impl Flights {
     }
 
     /// Returns `true` if the free slots are reserved for other actors than this one. Each gets two thirds of what is left.
-    pub(crate) fn is_over_share(&mut self, instance: u64) -> bool {
+    ///
+    /// `is_strict` says that some actor has been held back already. Otherwise only one with many calls is, so that a batch for
+    /// hundreds of actors stays in one queue.
+    pub(crate) fn is_over_share(&mut self, instance: u64, is_strict: bool) -> bool {
         let free = self.limit().saturating_sub(self.in_flight);
-        self.is_crowded() && free > 0 && self.shares().of_actor(instance).calls >= free.saturating_mul(2)
+        if !self.is_crowded() || free == 0 {
+            return false;
+        }
+        let many = RESERVED_MIN.min(self.limit() / 8);
+        let calls = self.shares().of_actor(instance).calls;
+        calls >= free.saturating_mul(2) && (is_strict || calls >= many)
     }
 
     /// Returns what the calls in flight hold.

@@ -16,6 +16,8 @@ pub(crate) struct PausedActors {
     /// Number of requests in all queues.
     count: usize,
     last_place: u64,
+    /// The actor whose queue a request has left last.
+    last_served: u64,
 }
 
 #[derive(Debug, Default)]
@@ -90,18 +92,21 @@ impl PausedActors {
         {
             queue.bytes = queue.bytes.saturating_sub(length);
             self.count = self.count.saturating_sub(1);
+            self.last_served = instance;
             self.remove_if_over(instance);
         }
     }
 
-    /// Returns the first request of the next actor after `instance` that has one. `None` begins with the first actor.
-    pub(crate) fn first_after(&self, instance: Option<u64>) -> Option<FirstRequest> {
-        let start = instance.map_or(Bound::Unbounded, Bound::Excluded);
-        let mut queues = self.queues.range((start, Bound::Unbounded));
-        queues.find_map(|(instance, queue)| {
-            let (_, key) = queue.requests.first_key_value()?;
-            Some(FirstRequest { instance: *instance, key: *key, is_paused: queue.is_paused })
-        })
+    /// Returns the first request of each actor that has one. They take turns, beginning behind the actor that was served last.
+    pub(crate) fn first_requests(&self) -> Vec<FirstRequest> {
+        let behind = self.queues.range((Bound::Excluded(self.last_served), Bound::Unbounded));
+        let mut requests = Vec::new();
+        for (instance, queue) in behind.chain(self.queues.range(..=self.last_served)) {
+            if let Some((_, key)) = queue.requests.first_key_value() {
+                requests.push(FirstRequest { instance: *instance, key: *key, is_paused: queue.is_paused });
+            }
+        }
+        requests
     }
 
     /// Removes the queue of an actor that is not paused and has no requests, so that its next ones go directly.

@@ -79,10 +79,8 @@ impl Session {
     ///
     /// Short calls pass a pause if no cast is before them: the actor may need one to go on.
     pub(super) fn begin_resumed(&mut self, now: Instant) -> Resumed {
-        let mut after = None;
         let mut resumed = Resumed::Nothing;
-        while let Some(FirstRequest { instance, key, is_paused }) = self.paused.first_after(after) {
-            after = Some(instance);
+        for FirstRequest { instance, key, is_paused } in self.paused.first_requests() {
             let Some(pending) = self.calls.waiting(key) else { continue };
             let Some(place) = pending.place else { continue };
             let is_cast = pending.is_cast;

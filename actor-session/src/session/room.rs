@@ -42,7 +42,8 @@ impl Session {
                 self.flights.widen();
             }
         }
-        self.is_over_share_of_credit(claim) || (!is_cast && self.flights.is_over_share(claim.instance))
+        let is_strict = !self.paused.is_empty();
+        self.is_over_share_of_credit(claim) || (!is_cast && self.flights.is_over_share(claim.instance, is_strict))
     }
 
     fn is_over_share_of_credit(&mut self, claim: Claim) -> bool {
