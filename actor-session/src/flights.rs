@@ -93,9 +93,13 @@ impl Flights {
         if !self.is_crowded() || free == 0 {
             return false;
         }
-        let many = RESERVED_MIN.min(self.limit() / 8);
         let calls = self.shares().of_actor(instance).calls;
-        calls >= free.saturating_mul(2) && (is_strict || calls >= many)
+        calls >= free.saturating_mul(2) && (is_strict || self.has_many(instance))
+    }
+
+    /// Returns `true` if an actor has many calls in flight.
+    pub(crate) fn has_many(&mut self, instance: u64) -> bool {
+        self.shares().of_actor(instance).calls >= RESERVED_MIN.min(self.limit() / 8)
     }
 
     /// Returns what the calls in flight hold.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use actor_wire::Instant;
 
+use crate::{event::CallKey, request::Pending};
+
 /// What one call holds.
 #[derive(Debug, Default, Clone, Copy)]
 pub(crate) struct Claim {
@@ -32,10 +34,19 @@ pub(crate) struct ActorShare {
 pub(crate) struct Batch {
     /// The hash of their method.
     pub(crate) method: u64,
+    /// Their actor, unless they go to several.
+    pub(crate) instance: Option<u64>,
     /// When the last of them began.
     pub(crate) moved_at: Instant,
-    /// `true` if another request has had to wait since then.
-    pub(crate) holds_up_others: bool,
+    /// The latest other request that has had to wait behind them.
+    pub(crate) held_up: Option<CallKey>,
+}
+
+impl Batch {
+    /// Returns `true` if the request has the method and the actor of the batch.
+    pub(crate) fn fits(&self, request: &Pending) -> bool {
+        request.method.hash == self.method && self.instance.is_none_or(|instance| instance == request.behind)
+    }
 }
 
 impl Shares {

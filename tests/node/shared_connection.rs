@@ -250,6 +250,9 @@ async fn forty_thousand_calls_wait_at_their_service_and_expire_there() {
 async fn a_batch_waits_at_its_caller() {
     let scene = Scene::new().await;
     let actor = scene.service(&scene.server.spawn_with(Desk, SpawnOptions::new().overflow(Overflow::Reject)));
+    // An unrelated call that expires changes nothing.
+    let other = scene.actor().await;
+    tokio::spawn(async move { other.hang(load(0)).timeout(TICK).await });
     let time_of = |number| if number == 0 { SECOND } else { SECOND / 1000 };
     let results = futures::future::join_all((0..5000).map(|number| actor.finish_after(time_of(number)))).await;
     assert_eq!(results.into_iter().find(Result::is_err), None);
@@ -266,6 +269,21 @@ async fn a_batch_that_hangs_holds_up_other_methods_only_for_a_moment_and_calls_t
             sleep(TICK).await;
             server.make(0).timeout(wait_max).await.unwrap();
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_to_another_actor_passes_a_batch_that_hangs_even_if_both_wait_for_the_connection() {
+    for is_reset in [false, true] {
+        let scene = Scene::new().await;
+        let actors = scene.actors(2).await;
+        if is_reset {
+            scene.network.reset(&scene.server, &scene.client);
+            sleep(TICK).await;
+        }
+        let batch = futures::future::join_all((0..20).map(|_| actors[0].hang(load(1_000_000))));
+        let (_, healthy) = tokio::join!(batch, actors[1].make(0).timeout(SECOND));
+        assert_eq!(healthy, Ok(load(0)), "{is_reset}");
     }
 }
 

@@ -4,8 +4,8 @@
 //! that is full *widens*: it opens all its slots, and borrows from the reserve of credit.
 //!
 //! It does not for a *batch*, whose calls were made at once. These are better off at their caller. At the callee, they could fill its
-//! memory, its room for replies, or a mailbox that rejects. A batch widens the connection only if a call expires, or if it stands
-//! still while other requests wait behind it.
+//! memory, its room for replies, or a mailbox that rejects. A batch widens the connection only if its calls expire, or if it
+//! stands still while other requests wait behind it.
 
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use super::{Session, keep_earlier};
 use crate::{
     credit::RESERVE,
     event::CallKey,
+    request::CallState,
     shares::{Batch, Claim},
 };
 
@@ -37,7 +38,7 @@ impl Session {
         let is_full = self.flights.is_crowded() || (self.flights.in_flight() > 0 && !self.requests_out.has(claim.cost));
         if is_full && !self.flights.is_wide() && self.flights.batch().is_none() {
             if self.is_part_of_batch(now, key) {
-                self.flights.shares().batch = Some(Batch { method, moved_at: now, holds_up_others: false });
+                self.begin_batch(now, method, claim.instance);
             } else {
                 self.flights.widen();
             }
@@ -67,12 +68,26 @@ impl Session {
         recent.count() > self.flights.in_flight() / 2
     }
 
+    /// Notes that a batch fills the connection. Its first call that has to wait has this method and actor.
+    fn begin_batch(&mut self, now: Instant, method: u64, instance: u64) {
+        let is_for_one = self.flights.shares().of_actor(instance).calls > self.flights.in_flight() / 2;
+        let instance = if is_for_one { Some(instance) } else { None };
+        let batch = Batch { method, instance, moved_at: now, held_up: None };
+        // Requests may have been queued before there was a connection.
+        let mut is_other = |key| self.calls.waiting(key).is_some_and(|pending| !batch.fits(pending));
+        let other = self.waiting.iter().copied().rfind(|key| is_other(*key));
+        self.flights.shares().batch = Some(batch);
+        if let Some(other) = other {
+            self.note_wait(now, other);
+        }
+    }
+
     /// Notes whether a new request that could not begin is held up by a batch to which it does not belong.
     pub(super) fn note_wait(&mut self, now: Instant, key: CallKey) {
         let Some(batch) = self.flights.batch() else { return };
         let Some(pending) = self.calls.waiting(key) else { return };
-        if pending.method.hash != batch.method || now >= later(batch.moved_at, BATCH_TIME) {
-            batch.holds_up_others = true;
+        if !batch.fits(pending) || now >= later(batch.moved_at, BATCH_TIME) {
+            batch.held_up = Some(key);
             self.timeout_moved |= keep_earlier(&mut self.deadline_next, later(batch.moved_at, STANDSTILL_MAX));
         }
     }
@@ -83,18 +98,30 @@ impl Session {
             && let Some(batch) = self.flights.batch()
         {
             batch.moved_at = now;
-            batch.holds_up_others = false;
         }
     }
 
-    /// Widens the connection if calls have `expired` beside a batch, or if that has held up others for too long.
-    pub(super) fn check_batch(&mut self, now: Instant, expired: usize) {
+    /// Widens the connection if a batch has made calls `overdue`, or has held up another request for too long.
+    pub(super) fn check_batch(&mut self, now: Instant, overdue: &[CallKey]) {
         let Some(batch) = self.flights.batch() else { return };
         let end = later(batch.moved_at, STANDSTILL_MAX);
-        if expired > 0 || (batch.holds_up_others && now >= end) {
+        let holds_up_other = batch.held_up.is_some_and(|key| self.calls.waiting(key).is_some());
+        if (holds_up_other && now >= end) || overdue.iter().any(|key| self.is_behind_many(*key)) {
             self.flights.widen();
-        } else if batch.holds_up_others {
+        } else if holds_up_other {
             keep_earlier(&mut self.deadline_next, end);
+        }
+    }
+
+    /// Returns `true` if a call waits here, or at an actor that has many calls in flight.
+    fn is_behind_many(&mut self, key: CallKey) -> bool {
+        match self.calls.get_mut(key).map(|call| &call.state) {
+            Some(CallState::Waiting(_)) => true,
+            Some(CallState::Begun { slot }) => {
+                let instance = self.flights.get_mut(*slot).map(|flight| flight.claim.instance);
+                instance.is_some_and(|instance| self.flights.has_many(instance))
+            }
+            _ => false,
         }
     }
 

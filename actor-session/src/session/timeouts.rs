@@ -120,7 +120,7 @@ impl Session {
         if self.deadline_next.is_some_and(|deadline| deadline <= now) {
             let (overdue, next) = self.calls.overdue(now);
             self.deadline_next = next;
-            self.check_batch(now, overdue.len());
+            self.check_batch(now, &overdue);
             for key in overdue {
                 self.end_overdue(key);
             }

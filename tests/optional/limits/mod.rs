@@ -99,6 +99,7 @@ fields! {
     references_max, 0, pass_a_reference;
     relayed_per_peer_max, 0, call_through_a_relay;
     mailbox_length_max, 1, fill_a_mailbox;
+    queue_time_max, MILLI, wait_in_a_mailbox;
     links_per_actor_max, 0, link;
     call_deadline, SECOND, hang;
     call_deadline_max, 60 * SECOND, hang;

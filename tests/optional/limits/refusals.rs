@@ -241,3 +241,10 @@ pub(super) async fn ping_often(limits: Limits) -> String {
     peer.send_bytes(peer.encode(&Frame::Ping).repeat(pings as usize)).await.unwrap();
     peer.goodbye().await.unwrap().unwrap_or_default()
 }
+
+pub(super) async fn wait_in_a_mailbox(limits: Limits) -> String {
+    let node = Node::builder().limits(limits).start().await.unwrap();
+    let worker = node.spawn(Worker::default());
+    worker.hang().send().unwrap();
+    worker.seen().await.unwrap_err().to_string()
+}
