@@ -4,6 +4,7 @@ use std::{
     cell::Cell,
     collections::VecDeque,
     mem,
+    ops::RangeInclusive,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock,
         atomic::{
@@ -28,6 +29,8 @@ use crate::catch_panic;
 const CONTENDED_TIME: Duration = Duration::from_millis(5);
 /// About how long it takes to fetch an actor from the cache of another core.
 const FETCH_TIME: Duration = Duration::from_nanos(500);
+/// The queues whose memory is kept. A shorter one is not worth the lock, and a longer one has shared its cost among many actors.
+const REUSED_CAPACITIES: RangeInclusive<usize> = 16..=128;
 
 thread_local! {
     /// How long this thread has waited for actors that ran on other threads.
@@ -215,6 +218,17 @@ impl ReadyPool {
         }
         self.waiting.store(false, Relaxed);
         Some(mem::take(&mut shared.ready))
+    }
+
+    /// Keeps the memory of a round's empty queue, so that the next round need not grow it again.
+    #[inline]
+    pub(crate) fn reuse(&self, queue: &mut Queue) {
+        if queue.is_empty() && REUSED_CAPACITIES.contains(&queue.capacity()) {
+            let mut shared = self.lock();
+            if shared.ready.is_empty() {
+                mem::swap(&mut shared.ready, queue);
+            }
+        }
     }
 
     /// Gives a round's queue to another round. Returns `true` if there is one: the caller's round has then ended.

@@ -274,6 +274,9 @@ impl<S: ActorSystem> Future for Round<S> {
         let held = HeldWakes::begin(self.system.settings());
         with_queue(self.system.settings(), &self.pool, &mut ready, &mut || is_over = self.run());
         drop(held);
+        if is_over {
+            self.pool.reuse(&mut ready);
+        }
         self.ready = ready;
         if is_over {
             self.stage = RoundStage::Over;
