@@ -97,12 +97,13 @@ fn a_wrong_secret_certificate_or_cluster_name_is_a_warning_and_not_ready() {
         let own = vacant();
         let among_contacts = Node::builder().name("n6").cluster_name("shop").listen(&own).join([&own, &at]);
         for (builder, cause) in [
+            // First, because another test may soon take its port.
+            (among_contacts, "secret"),
             (plain("n1", "shop", 2).join([&at]), "secret"),
             (plain("n2", "shop", 2).discover(vec![at.clone()]), "secret"),
             (plain("n3", "bank\nERROR forged", 1).join([&at]), "cluster"),
             (secure("n4", &other_ca).join([&at_secure]), "unknown authority"),
             (secure("n5", &other_ca).discover(vec![at_secure.clone()]), "unknown authority"),
-            (among_contacts, "secret"),
         ] {
             let node = builder.start().await.unwrap();
             assert!(!node.is_ready(), "{} is ready before it has asked", node.name());
