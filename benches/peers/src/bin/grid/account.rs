@@ -1,17 +1,18 @@
 //! The state and the method of an actor, which are the same for all contenders.
 
-use std::{hint::black_box, time::Duration};
+use std::time::Duration;
 
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
-    sync::{mpsc, oneshot},
+    sync::oneshot,
 };
 
-use crate::{cell::Work, contenders::Contender};
-
-/// Stands in for the client of a database: it takes a number, and where to send that back.
-pub(crate) type Backend = mpsc::UnboundedSender<(u64, oneshot::Sender<u64>)>;
+use crate::{
+    cell::Work,
+    contenders::Contender,
+    work::{Backend, compute},
+};
 
 /// Adds up the numbers that it is sent.
 #[derive(kameo::Actor)]
@@ -80,25 +81,6 @@ impl<C: Contender> Account<C> {
         self.backend.send((number, reply_to)).unwrap();
         reply.await.unwrap();
     }
-}
-
-/// Takes about a nanosecond for each step. All contenders share this one copy, so that its alignment favours none.
-#[inline(never)]
-pub(crate) fn compute(steps: u64) {
-    let mut number = 1_u64;
-    for _ in 0..steps {
-        number = black_box(number.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1));
-    }
-}
-
-pub(crate) fn start_backend() -> Backend {
-    let (backend, mut queries): (Backend, _) = mpsc::unbounded_channel();
-    tokio::spawn(async move {
-        while let Some((number, reply_to)) = queries.recv().await {
-            let _ = reply_to.send(number);
-        }
-    });
-    backend
 }
 
 /// Returns a loopback connection to a task that sends each number back.

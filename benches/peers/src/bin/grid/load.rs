@@ -15,9 +15,10 @@ use nix::time::{ClockId, clock_gettime};
 use tokio::task::JoinSet;
 
 use crate::{
-    account::{Account, compute, start_backend},
+    account::Account,
     cell::{Cell, Shape},
     contenders::Contender,
+    work::{compute, start_backend},
 };
 
 /// The one-way messages before each call, in the shape `Tell`.

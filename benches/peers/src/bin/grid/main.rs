@@ -9,6 +9,7 @@ mod account;
 mod cell;
 mod contenders;
 mod load;
+mod work;
 
 use std::{
     env,
