@@ -24,7 +24,6 @@ fn main() {
             .package("peers")
             .name("Desk")
             .method(method("echo", "Echo", body, body).build())
-            .method(method("wait", "Wait", body, body).build())
             .method(method("store", "Store", order, order).build());
         services.push(desk.build());
     }

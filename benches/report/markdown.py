@@ -2,6 +2,7 @@
 
 import statistics
 import textwrap
+from dataclasses import replace
 
 from . import grid as cell_grid
 from .tables import BY_HAND, OURS, TABLES, Data, Row, Table
@@ -17,7 +18,11 @@ def table(table: Table, data: Data, usual_machine: str = "") -> str:
         paragraphs = [paragraph(cell_grid.summary(table, data)), paragraph(origin_and_versions)]
         return "\n\n".join(["\n".join(cell_grid.lines(table, data)), *paragraphs])
     columns = sorted(found, key=lambda column: (column != OURS, column not in BY_HAND))
-    lines = [(row, cells(row, data, columns)) for row in table.rows]
+    rows = table.rows
+    if table.relative:
+        data = data.relative_to(rows[0])
+        rows = [replace(row, unit="relative to the first row") for row in rows]
+    lines = [(row, cells(row, data, columns)) for row in rows]
     return f"{grid(table.row_is, columns, lines)}\n\n{paragraph(origin_and_versions)}"
 
 

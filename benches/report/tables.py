@@ -52,6 +52,7 @@ class Table:
     rows: list[Row]
     build: str = ""
     attempts: int = 1
+    relative: bool = False
     tools: list[str] = field(default_factory=list)
     shapes: list[str] = field(default_factory=list)
     works: list[str] = field(default_factory=list)
@@ -94,6 +95,15 @@ class Data:
         head = "".join(f' "{key}": {json.dumps(value)},\n' for key, value in asdict(self).items() if key != "figures")
         rows = ",\n".join(f"  {json.dumps(id)}: {json.dumps(columns)}" for id, columns in self.figures.items())
         table.file.write_text(f'{{\n{head} "figures": {{\n{rows}\n }}\n}}\n')
+
+    def relative_to(self, row: Row) -> Self:
+        """Returns all figures divided by ours in this row of the same round."""
+
+        def divide(values: list[float]) -> list[float]:
+            return [value / base for value, base in zip(values, self.figures[row.id][OURS], strict=True)]
+
+        figures = {id: {column: divide(values) for column, values in columns.items()} for id, columns in self.figures.items()}
+        return replace(self, figures=figures)
 
     def medians(self, row: Row) -> dict[str, float]:
         return {column: statistics.median(values) for column, values in self.figures[row.id].items()}

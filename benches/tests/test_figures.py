@@ -88,6 +88,12 @@ class Figures(unittest.TestCase):
         self.assertEqual((self.root / "asked").read_text(), "new-a new-b\nnew-a new-b\nnew-a\n")
         self.assertIn("Medians of 2 or 3 rounds", (self.root / "docs/benchmarks.md").read_text())
 
+    def test_a_relative_table_divides_by_the_first_row_of_each_round(self):
+        self.add_table(r"a=(2 40 3) b=(1 20 30); printf '%s\tdistributed-actor\t%s\n' new-a ${a[ROUND]} new-b ${b[ROUND]}")
+        self.replace("benches/tables.toml", '"less", "A"]]', '"less", "A"], ["new-b", "ns", "less", "B"]]\nrelative = true')
+        self.figures("measure", "new")
+        self.assertIn("| A | 1 |\n| B | 0.500 |", (self.root / "docs/benchmarks.md").read_text())
+
     def test_a_table_from_another_machine_names_it(self):
         self.replace("benches/data/streams.json", '"machine": "', '"machine": "an abacus and ')
         self.figures("write")

@@ -3,11 +3,11 @@
 use crate::{
     backend,
     row::{self, Row},
-    values, waiting,
+    waiting,
 };
 
 pub(crate) fn all() -> impl Iterator<Item = &'static Row> {
-    let rows = row::CALLS.iter().chain(backend::ROWS).chain(values::ROWS).chain(waiting::ROWS);
+    let rows = row::CALLS.iter().chain(backend::ROWS).chain(waiting::ROWS);
     #[cfg(feature = "actors")]
     let rows = rows.chain(crate::savina::ROWS);
     #[cfg(feature = "processes")]

@@ -9,12 +9,10 @@ use crate::{
     local, process, remote,
     row::{Figures, Work},
     subject::{Actor, Remote, Serve, Service},
-    values::{self, Carrier},
     waiting::{self, Callee},
 };
 
 pub(crate) const OURS: &str = "distributed-actor";
-pub(crate) const VOLO_POOLED: &str = "volo-thrift, pooled";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
@@ -40,8 +38,6 @@ pub(crate) struct Contender {
     over_alone: Option<&'static str>,
     in_flight_max: usize,
     waiting: Option<(Measure, Serve)>,
-    cloned: Option<(Measure, Serve)>,
-    values: Option<(Measure, Serve)>,
     #[cfg(feature = "streams")]
     streams: Option<(Measure, Serve)>,
     #[cfg(feature = "actors")]
@@ -66,8 +62,6 @@ impl Contender {
             over_alone: None,
             in_flight_max: usize::MAX,
             waiting: None,
-            cloned: None,
-            values: None,
             #[cfg(feature = "streams")]
             streams: None,
             #[cfg(feature = "actors")]
@@ -103,18 +97,6 @@ impl Contender {
     /// Serves methods that wait.
     pub(crate) fn waiting<C: Callee>(mut self) -> Self {
         self.waiting = Some((|work, time| Box::pin(waiting::measure::<C>(work, time)), || Box::pin(C::serve())));
-        self
-    }
-
-    /// Serves those methods on a clone for each call.
-    pub(crate) fn cloned<C: Callee>(mut self) -> Self {
-        self.cloned = Some((|work, time| Box::pin(waiting::measure::<C>(work, time)), || Box::pin(C::serve())));
-        self
-    }
-
-    /// Serves methods that return records and other values.
-    pub(crate) fn values<C: Carrier>(mut self) -> Self {
-        self.values = Some((|work, time| Box::pin(values::measure::<C>(work, time)), || Box::pin(C::serve())));
         self
     }
 
@@ -175,13 +157,6 @@ impl Contender {
             Work::Calls(calls) => calls,
             Work::Echo(_) => 16,
             Work::Beside => 2,
-            Work::Cloned(_) => return self.cloned.map(|(measure, _)| measure),
-            Work::Values(_) => return self.values.map(|(measure, _)| measure),
-            // These rows have the peers of the other values, and for large messages the fastest one.
-            Work::Waiting("values-small" | "values-waits") if self.values.is_none() => return None,
-            Work::Waiting("values-1m" | "values-1m-checked") if self.values.is_none() && self.name != VOLO_POOLED => {
-                return None;
-            }
             Work::Waiting(id) => {
                 let is_able = self.kind == Kind::Ours || !waiting::OURS_ALONE.contains(&id);
                 return self.waiting.filter(|_| is_able).map(|(measure, _)| measure);
@@ -218,12 +193,6 @@ impl Contender {
         }
         if over.as_ref().is_some_and(|over| over == process::WAITING) {
             return self.waiting.map(|(_, serve)| serve);
-        }
-        if over.as_ref().is_some_and(|over| over == process::CLONED) {
-            return self.cloned.map(|(_, serve)| serve);
-        }
-        if over.as_ref().is_some_and(|over| over == process::VALUES) {
-            return self.values.map(|(_, serve)| serve);
         }
         let serves_over = over.is_some();
         let serving = if serves_over { self.over } else { self.remote };

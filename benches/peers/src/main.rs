@@ -25,7 +25,6 @@ mod slow;
 #[cfg(feature = "streams")]
 mod streams;
 mod subject;
-mod values;
 mod waiting;
 
 use std::{process::ExitCode, time::Duration};

@@ -84,11 +84,6 @@ pub(crate) const STREAMS: &str = "streams";
 
 /// In place of a scheme: serves methods that wait.
 pub(crate) const WAITING: &str = "waiting";
-/// In place of a scheme: serves those methods on clones.
-pub(crate) const CLONED: &str = "cloned";
-
-/// In place of a scheme: serves methods that return records and other values.
-pub(crate) const VALUES: &str = "values";
 
 /// The other process of a remote contender.
 pub(crate) struct Server {

@@ -33,12 +33,8 @@ pub(crate) enum Work {
     Handshakes,
     /// Connections over TLS one after the other, alone and while a thousand slow ones are being made.
     Slow,
-    /// Calls of `async fn`s in another process, and many connections, by the id of the first row.
+    /// A service that waits, many connections, or large calls with and without checksums.
     Waiting(&'static str),
-    /// Such calls of a server that is cloned for each of them, by the id of the first row without its prefix.
-    Cloned(&'static str),
-    /// Calls that carry records, numbers, tagged enums or JSON, by the id of the row.
-    Values(&'static str),
     /// A benchmark of the Savina suite, by the id of its row.
     #[cfg(feature = "actors")]
     Savina(&'static str),

@@ -28,13 +28,13 @@ mod xtra;
 use crate::processes;
 #[cfg(feature = "actors")]
 use crate::savina::{self, peers};
+#[cfg(feature = "rpc")]
+use crate::waiting::Volo;
 use crate::{
     backend,
     contender::{Contender, Kind, OURS},
-    values, waiting,
+    waiting,
 };
-#[cfg(feature = "rpc")]
-use crate::{contender::VOLO_POOLED, waiting::Volo};
 
 /// Returns all contenders.
 pub(crate) fn all() -> Vec<Contender> {
@@ -42,9 +42,7 @@ pub(crate) fn all() -> Vec<Contender> {
         .actor::<distributed_actor::Near>()
         .backend::<backend::Ours>()
         .remote::<distributed_actor::Far>()
-        .values::<values::Ours>()
-        .waiting::<waiting::Ours>()
-        .cloned::<waiting::Cloned>();
+        .waiting::<waiting::Ours>();
     #[cfg(feature = "transports")]
     let ours = ours.over::<over::Over>();
     #[cfg(feature = "actors")]
@@ -82,14 +80,10 @@ pub(crate) fn all() -> Vec<Contender> {
     all.push(Contender::new(Kind::Peer, "Erlang").processes(processes::erlang));
     #[cfg(feature = "rpc")]
     all.extend([
-        Contender::new(Kind::Peer, "tarpc")
-            .remote::<tarpc::Far>()
-            .values::<values::Tarpc>()
-            .waiting::<waiting::Tarpc>()
-            .cloned::<waiting::Tarpc>(),
+        Contender::new(Kind::Peer, "tarpc").remote::<tarpc::Far>().waiting::<waiting::Tarpc>(),
         Contender::new(Kind::Peer, "tonic").remote::<tonic::Far>().waiting::<waiting::Tonic>(),
         Contender::new(Kind::Peer, "volo-thrift, multiplexed").remote::<Volo<true>>().waiting::<Volo<true>>(),
-        Contender::new(Kind::Peer, VOLO_POOLED).remote::<Volo<false>>().waiting::<Volo<false>>(),
+        Contender::new(Kind::Peer, "volo-thrift, pooled").remote::<Volo<false>>().waiting::<Volo<false>>(),
     ]);
     #[cfg(feature = "peers")]
     all.push(Contender::new(Kind::Peer, "ractor_cluster").remote::<ractor_cluster::Far>());

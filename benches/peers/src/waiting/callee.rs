@@ -7,10 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::subject::Kept;
 
-/// How many callers have an actor, or a connection, of their own.
-pub(super) const CALLERS: usize = 64;
-/// The callers of the largest row.
-pub(super) const CALLERS_MAX: usize = 1024;
 /// What the service waits for, in place of a database.
 pub(super) const TIMER: Duration = Duration::from_millis(1);
 
@@ -18,24 +14,15 @@ pub(super) const TIMER: Duration = Duration::from_millis(1);
 pub(crate) trait Callee: Clone + Send + Sync + 'static {
     /// Starts a server. Returns its address, and a value that keeps it running until it is dropped.
     fn serve() -> impl Future<Output = (String, Kept)> + Send;
-    /// Returns so many callees (actors, where there are any) behind one new connection.
-    fn connect(address: String, callees: usize) -> impl Future<Output = Vec<Self>> + Send;
-    /// Returns one callee, over a connection that has the checks of one between two machines.
+    /// Returns a callee behind a new connection.
+    fn connect(address: String) -> impl Future<Output = Self> + Send;
+    /// Returns a callee, over a connection that has the checks of one between two machines.
     fn connect_checked(address: String) -> impl Future<Output = Self> + Send {
-        async { Self::connect(address, 1).await.remove(0) }
+        Self::connect(address)
     }
-    fn echo(&self, kind: Kind, body: Bytes) -> impl Future<Output = Bytes> + Send;
+    fn echo(&self, body: Bytes) -> impl Future<Output = Bytes> + Send;
     /// Waits for [`TIMER`], and sends the order back. Returns the id of what came back.
     fn store(&self, order: Order) -> impl Future<Output = u64> + Send;
-}
-
-/// The kind of method that answers.
-#[derive(Clone, Copy)]
-pub(crate) enum Kind {
-    Plain,
-    Async,
-    /// It awaits `tokio::task::yield_now`.
-    Waits,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]

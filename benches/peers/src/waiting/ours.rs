@@ -4,7 +4,7 @@ use bytes::Bytes;
 use distributed_actor::{ActorRef, Limits, Node, distributed_actor, transport::stream_connection};
 use tokio::net::TcpStream;
 
-use super::callee::{CALLERS_MAX, Callee, Kind, Order, TIMER};
+use super::callee::{Callee, Order, TIMER};
 use crate::subject::Kept;
 
 struct Desk;
@@ -13,17 +13,6 @@ struct Desk;
 impl Desk {
     #[distributed]
     fn echo(&mut self, body: Bytes) -> Bytes {
-        body
-    }
-
-    #[distributed]
-    async fn echo_async(&mut self, body: Bytes) -> Bytes {
-        body
-    }
-
-    #[distributed]
-    async fn wait(&mut self, body: Bytes) -> Bytes {
-        tokio::task::yield_now().await;
         body
     }
 }
@@ -51,22 +40,15 @@ impl Callee for Ours {
         limits.connections_per_listener_max = 20_000;
         limits.connections_per_address_max = 20_000;
         let node = Node::builder().limits(limits).listen("tcp://127.0.0.1:0").start().await.unwrap();
-        for number in 0..CALLERS_MAX {
-            node.register(format!("desk-{number}"), &node.spawn(Desk)).unwrap();
-        }
+        node.register("desk", &node.spawn(Desk)).unwrap();
         node.register("orders", &node.spawn(Orders)).unwrap();
         (node.address().to_string(), Box::new(node))
     }
 
-    async fn connect(address: String, callees: usize) -> Vec<Self> {
+    async fn connect(address: String) -> Self {
         let node = Node::builder().start().await.unwrap();
-        let orders = node.lookup::<Orders>(&address, "orders").await.unwrap();
-        let mut all = Vec::new();
-        for number in 0..callees {
-            let desk = node.lookup(&address, &format!("desk-{number}")).await.unwrap();
-            all.push(Self { desk, orders: orders.clone() });
-        }
-        all
+        let desk = node.lookup(&address, "desk").await.unwrap();
+        Self { desk, orders: node.lookup(&address, "orders").await.unwrap() }
     }
 
     /// A node cannot see where a given stream leads, so it keeps the checksums.
@@ -76,16 +58,12 @@ impl Callee for Ours {
         let node = Node::builder().start().await.unwrap();
         let (reader, writer) = socket.into_split();
         let server = node.connect_over(stream_connection(reader, writer, address, false)).await.unwrap();
-        let desk = node.lookup(&server, "desk-0").await.unwrap();
+        let desk = node.lookup(&server, "desk").await.unwrap();
         Self { desk, orders: node.lookup(&server, "orders").await.unwrap() }
     }
 
-    async fn echo(&self, kind: Kind, body: Bytes) -> Bytes {
-        match kind {
-            Kind::Plain => self.desk.echo(body).await.unwrap(),
-            Kind::Async => self.desk.echo_async(body).await.unwrap(),
-            Kind::Waits => self.desk.wait(body).await.unwrap(),
-        }
+    async fn echo(&self, body: Bytes) -> Bytes {
+        self.desk.echo(body).await.unwrap()
     }
 
     async fn store(&self, order: Order) -> u64 {

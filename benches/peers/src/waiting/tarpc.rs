@@ -11,7 +11,7 @@ use tarpc::{
 };
 use tokio::net::{TcpListener, TcpStream};
 
-use super::callee::{Callee, Kind, Order, TIMER};
+use super::callee::{Callee, Order, TIMER};
 use crate::subject::Kept;
 
 const IN_FLIGHT: usize = 4096;
@@ -19,7 +19,6 @@ const IN_FLIGHT: usize = 4096;
 #[tarpc::service]
 trait Desk {
     async fn echo(body: Bytes) -> Bytes;
-    async fn wait(body: Bytes) -> Bytes;
     async fn store(order: Box<Order>) -> Box<Order>;
 }
 
@@ -28,11 +27,6 @@ struct DeskServer;
 
 impl Desk for DeskServer {
     async fn echo(self, _: Context, body: Bytes) -> Bytes {
-        body
-    }
-
-    async fn wait(self, _: Context, body: Bytes) -> Bytes {
-        tokio::task::yield_now().await;
         body
     }
 
@@ -60,20 +54,17 @@ impl Callee for Tarpc {
         (address, Box::new(serve))
     }
 
-    async fn connect(address: String, callees: usize) -> Vec<Self> {
+    async fn connect(address: String) -> Self {
         let stream = TcpStream::connect(address).await.unwrap();
         stream.set_nodelay(true).unwrap();
         let mut config = client::Config::default();
         config.max_in_flight_requests = IN_FLIGHT;
         config.pending_request_buffer = IN_FLIGHT;
-        vec![Self(DeskClient::new(config, Transport::from((stream, Bincode::default()))).spawn()); callees]
+        Self(DeskClient::new(config, Transport::from((stream, Bincode::default()))).spawn())
     }
 
-    async fn echo(&self, kind: Kind, body: Bytes) -> Bytes {
-        match kind {
-            Kind::Plain | Kind::Async => self.0.echo(context::current(), body).await.unwrap(),
-            Kind::Waits => self.0.wait(context::current(), body).await.unwrap(),
-        }
+    async fn echo(&self, body: Bytes) -> Bytes {
+        self.0.echo(context::current(), body).await.unwrap()
     }
 
     async fn store(&self, order: Order) -> u64 {

@@ -8,7 +8,7 @@ use tonic::{
 };
 
 pub(crate) use super::callee::Order;
-use super::callee::{Callee, Kind, TIMER};
+use super::callee::{Callee, TIMER};
 use crate::subject::Kept;
 
 const IN_FLIGHT: u32 = 4096;
@@ -36,11 +36,6 @@ impl Desk for Service {
         Ok(Response::new(body.into_inner()))
     }
 
-    async fn wait(&self, body: Request<Body>) -> Result<Response<Body>, Status> {
-        tokio::task::yield_now().await;
-        Ok(Response::new(body.into_inner()))
-    }
-
     async fn store(&self, order: Request<Order>) -> Result<Response<Order>, Status> {
         tokio::time::sleep(TIMER).await;
         Ok(Response::new(order.into_inner()))
@@ -59,18 +54,13 @@ impl Callee for Tonic {
         (address, Box::new(tokio::spawn(server.serve_with_incoming(incoming))))
     }
 
-    async fn connect(address: String, callees: usize) -> Vec<Self> {
+    async fn connect(address: String) -> Self {
         let channel = Endpoint::from_shared(address).unwrap().tcp_nodelay(true).connect().await.unwrap();
-        vec![Self(DeskClient::new(channel)); callees]
+        Self(DeskClient::new(channel))
     }
 
-    async fn echo(&self, kind: Kind, bytes: Bytes) -> Bytes {
-        let mut client = self.0.clone();
-        let reply = match kind {
-            Kind::Plain | Kind::Async => client.echo(Body { bytes }).await,
-            Kind::Waits => client.wait(Body { bytes }).await,
-        };
-        reply.unwrap().into_inner().bytes
+    async fn echo(&self, bytes: Bytes) -> Bytes {
+        self.0.clone().echo(Body { bytes }).await.unwrap().into_inner().bytes
     }
 
     async fn store(&self, order: Order) -> u64 {

@@ -18,7 +18,7 @@ use volo_thrift::{
 };
 
 use super::{
-    callee::{Callee, Kind, Order, TIMER},
+    callee::{Callee, Order, TIMER},
     thrift::Message,
 };
 use crate::subject::{Kept, Remote};
@@ -56,15 +56,14 @@ impl<const MULTIPLEX: bool> Callee for Volo<MULTIPLEX> {
         (address, Box::new(tokio::spawn(serve)))
     }
 
-    async fn connect(address: String, callees: usize) -> Vec<Self> {
+    async fn connect(address: String) -> Self {
         let builder = ClientBuilder::new("desk", Desk).address(address.parse::<std::net::SocketAddr>().unwrap());
         let builder = builder.connect_timeout(TIMEOUT).rpc_timeout(TIMEOUT).read_write_timeout(TIMEOUT);
-        vec![Self(builder.multiplex(MULTIPLEX).build()); callees]
+        Self(builder.multiplex(MULTIPLEX).build())
     }
 
-    async fn echo(&self, kind: Kind, body: Bytes) -> Bytes {
-        let method = if let Kind::Waits = kind { "wait" } else { "echo" };
-        let Message::Body(body) = self.call(method, Message::Body(body)).await else { panic!("expected bytes") };
+    async fn echo(&self, body: Bytes) -> Bytes {
+        let Message::Body(body) = self.call("echo", Message::Body(body)).await else { panic!("expected bytes") };
         body
     }
 
@@ -81,12 +80,12 @@ impl<const MULTIPLEX: bool> Remote for Volo<MULTIPLEX> {
     }
 
     async fn connect(address: String) -> [Self; 2] {
-        let client = <Self as Callee>::connect(address, 1).await.remove(0);
+        let client = <Self as Callee>::connect(address).await;
         [client.clone(), client]
     }
 
     async fn echo(&self, body: Bytes) -> Bytes {
-        Callee::echo(self, Kind::Plain, body).await
+        Callee::echo(self, body).await
     }
 }
 
@@ -97,10 +96,8 @@ impl Service<ServerContext, Message> for Desk {
     type Error = ServerError;
 
     async fn call(&self, context: &mut ServerContext, arguments: Message) -> Result<Message, ServerError> {
-        match context.rpc_info().method().as_str() {
-            "wait" => tokio::task::yield_now().await,
-            "store" => tokio::time::sleep(TIMER).await,
-            _ => {}
+        if context.rpc_info().method().as_str() == "store" {
+            tokio::time::sleep(TIMER).await;
         }
         Ok(arguments)
     }
