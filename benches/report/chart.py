@@ -1,10 +1,9 @@
 """Figures as a picture, with a panel of bars for each row."""
 
-from dataclasses import replace
 from html import escape
 
 from .markdown import digits
-from .tables import BY_HAND, OURS, TABLES, Data, Failure, Row, Table
+from .tables import BY_HAND, OURS, Data, Row, Table
 
 LABEL, FIGURE, LINE = 150, 70, 17
 # The picture has a background of its own, because the page's theme need not be that of the reader's system.
@@ -22,22 +21,9 @@ def of_tables(tables: list[Table]) -> str:
     return picture([(row, Data.load(table).medians(row)) for table in tables for row in table.rows], 1040, LEGEND)
 
 
-def of_excerpt(excerpt: dict[str, str]) -> str:
-    """Returns a picture of the excerpt's rows, with the frameworks in the order of their figures."""
-    rows = {row.id: (table, row) for table in TABLES.values() for row in table.rows}
-    if unknown := excerpt.keys() - rows.keys():
-        raise Failure(f"tables.toml: the excerpt names rows that no table has: {', '.join(sorted(unknown))}")
-    panels = []
-    for id, title in excerpt.items():
-        table, row = rows[id]
-        figures = [item for item in Data.load(table).medians(row).items() if item[0] not in BY_HAND]
-        figures.sort(key=lambda item: item[1], reverse=row.better == "more")
-        panels.append((replace(row, title=title), dict(figures)))
-    return picture(panels, 760)
-
-
-def picture(panels: list[Panel], width: int, legend: str = "") -> str:
-    parts, bottoms = ([text(16, 18, "unit", legend)], [44, 44]) if legend else ([], [26, 26])
+def picture(panels: list[Panel], width: int, legend: str) -> str:
+    parts = [text(16, 18, "unit", legend)]
+    bottoms = [44, 44]
     for row, figures in panels:
         side = bottoms.index(min(bottoms))
         x, y = side * width // 2 + 16, bottoms[side]

@@ -4,8 +4,8 @@ import difflib
 import re
 import statistics
 
-from . import chart, load_chart, markdown
-from .tables import EXCERPT, ROOT, TABLES, Data, Failure
+from . import chart, grid, load_chart, markdown, speed_chart
+from .tables import ROOT, TABLES, Data, Failure
 
 DOCUMENTS = ["README.md", "docs/benchmarks.md"]
 BLOCK = re.compile(r"<!-- ([\w-]+): begin -->.*?<!-- \1: end -->", re.DOTALL)
@@ -50,8 +50,9 @@ def generated() -> dict[str, str]:
         files[path] = BLOCK.sub(lambda old: f"<!-- {old[1]}: begin -->\n\n{blocks[old[1]]}\n\n<!-- {old[1]}: end -->", text)
     if missing := blocks.keys() - placed:
         raise Failure(f"no document has the marks for {', '.join(sorted(missing))}")
+    spreads = {"Local calls": grid.spread(TABLES["grid"]), "Remote calls": grid.spread(TABLES["remote-grid"])}
     return files | {
         "docs/benchmarks.svg": chart.of_tables([TABLES["local"], TABLES["remote"]]),
         "docs/load.svg": load_chart.of_table(TABLES["overload"]),
-        "docs/speed.svg": chart.of_excerpt(EXCERPT),
+        "docs/speed.svg": speed_chart.of_grids(spreads),
     }

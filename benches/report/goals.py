@@ -11,18 +11,41 @@ ROWS = {row.id: (table.name, row) for table in TABLES.values() for row in table.
 
 @dataclass(frozen=True)
 class Goal:
-    row: str
+    """See the head of `goals.txt`."""
+
+    is_for_median: bool
+    pattern: str
     sign: str
     bound: float
     divisor: str
-    divisor_row: str
+    divisor_row: str | None
 
-    def measured(self, tables: dict[str, Data]) -> float | None:
-        """Returns the median of the ratios of all rounds, or `None` if a figure was not measured."""
-        ours = values(tables, self.row, OURS)
-        theirs = values(tables, self.divisor_row, self.divisor) if self.divisor else [1.0] * len(ours)
-        ratios = [one / other for one, other in zip(ours, theirs, strict=False)]
-        return statistics.median(ratios) if ratios else None
+    def measured(self, tables: dict[str, Data]) -> dict[str, float]:
+        """Returns the median of the ratios of all rounds, for each of its rows whose figures were measured."""
+        medians = {}
+        for row in matching(self.pattern):
+            ours = values(tables, row, OURS)
+            theirs = values(tables, self.divisor_row or row, self.divisor) if self.divisor else [1.0] * len(ours)
+            if ratios := [one / other for one, other in zip(ours, theirs, strict=False)]:
+                medians[row] = statistics.median(ratios)
+        return medians
+
+    def verdict(self, rows: dict[str, float]) -> str:
+        if self.is_for_median:
+            figure = statistics.median(rows.values())
+            source = f" (the median of {len(rows)})"
+        else:
+            worst = (max if self.sign == "<=" else min)(rows, key=rows.__getitem__)
+            figure = rows[worst]
+            source = "" if worst == self.pattern else f" ({worst}, the worst of {len(rows)})"
+        is_met = figure <= self.bound if self.sign == "<=" else figure >= self.bound
+        divisor = f" x {self.divisor}" if self.divisor else ""
+        where = f" in {self.divisor_row}" if self.divisor_row else ""
+        return f"{self.pattern} {self.sign} {self.bound:g}{divisor}{where}: {figure:.3g}, {'met' if is_met else 'MISSED'}{source}"
+
+
+def matching(pattern: str) -> list[str]:
+    return [row for row in ROWS if re.fullmatch(pattern, row)]
 
 
 def values(tables: dict[str, Data], id: str, column: str) -> list[float]:
@@ -39,17 +62,15 @@ def read() -> list[Goal]:
     for line in (ROOT / "benches/goals.txt").read_text().splitlines():
         if not line or line.startswith("#"):
             continue
-        found = re.fullmatch(r"(\S+) *\| ([<>]=) ([\d.]+) *\| ?(.*?)(?: in (\S+))?", line)
-        if not found or not {found[1], found[5] or found[1]} <= ROWS.keys():
+        found = re.fullmatch(r"(median of )?(\S+) *\| ([<>]=) ([\d.]+) *\| ?(.*?)(?: in (\S+))?", line)
+        if not found or not matching(found[2]) or (found[6] and found[6] not in ROWS):
             raise Failure(f"benches/goals.txt: this line is malformed, or names no row of tables.toml: {line}")
-        goals.append(Goal(found[1], found[2], float(found[3]), found[4], found[5] or found[1]))
+        goals.append(Goal(bool(found[1]), found[2], found[3], float(found[4]), found[5], found[6]))
     return goals
 
 
 def report(tables: dict[str, Data]) -> None:
     """Prints whether each goal was met whose figures are in these tables."""
     for goal in read():
-        if (measured := goal.measured(tables)) is not None:
-            is_met = measured <= goal.bound if goal.sign == "<=" else measured >= goal.bound
-            divisor = f" x {goal.divisor} in {goal.divisor_row}" if goal.divisor else ""
-            print(f"{goal.row} {goal.sign} {goal.bound:g}{divisor}: {measured:.3g}, {'met' if is_met else 'MISSED'}")
+        if rows := goal.measured(tables):
+            print(goal.verdict(rows))

@@ -1,6 +1,5 @@
 """Figures as Markdown."""
 
-import statistics
 import textwrap
 from dataclasses import replace
 
@@ -38,32 +37,30 @@ def cells(row: Row, data: Data, columns: list[str]) -> list[str]:
 
 
 def summary() -> str:
-    """Returns the README's figures: those of the grid for local calls, and those of the remote table."""
-    return f"{paragraph(local_summary())}\n\n{paragraph(remote_summary())}"
+    """Returns the README's figures."""
+    local = grid_summary("Local calls", TABLES["grid"], "a-grid-of-local-workloads", "actor library")
+    remote = grid_summary("Remote calls", TABLES["remote-grid"], "a-grid-of-remote-workloads", "RPC library")
+    return "\n\n".join([local, remote, large_summary()])
 
 
-def local_summary() -> str:
-    source = TABLES["grid"]
-    rates = cell_grid.over_peer(source, Data.load(source))
-    worst = min(rates, key=rates.__getitem__)
-    return (
-        f"**Local calls.** In a [grid of {len(rates)} workloads](docs/benchmarks.md#a-grid-of-local-workloads), the median is "
-        f"{statistics.median(rates.values()):.2f} times {cell_grid.PEER}'s rate. The best cell has {max(rates.values()):.1f} "
-        f"times that rate, and the worst one, `{worst}`, has {rates[worst]:.2f} times."
+def grid_summary(title: str, source: Table, anchor: str, peer_is: str) -> str:
+    spread = cell_grid.spread(source)
+    return paragraph(
+        f"**{title}.** Over [{len(source.rows)} workloads](docs/benchmarks.md#{anchor}), the median is "
+        f"{cell_grid.times(spread.median.ratio)} times the rate of the {peer_is} {spread.peer}. "
+        f"The best case has {cell_grid.times(spread.best.ratio)} times that rate: {spread.best.words}. "
+        f"The worst has {cell_grid.times(spread.worst.ratio)} times: {spread.worst.words}."
     )
 
 
-def remote_summary() -> str:
-    source = TABLES["remote"]
+def large_summary() -> str:
+    source = TABLES["remote"].only(["remote-1m"])
     data = Data.load(source)
-    rows = {row.id: row for row in source.rows}
-    small = data.ratios(rows["remote-64"])
-    large = data.ratios(rows["remote-1m"])
-    fastest = min(data.peers(rows["remote-1m"]), key=large.__getitem__)
-    return (
-        f"**Remote calls.** With [64 small calls in flight](docs/benchmarks.md#remote-calls) over TCP, this library has "
-        f"{small['tarpc']:.1f} times tarpc's rate, and {small['tonic']:.1f} times tonic's. With 16 messages of 1 MiB in "
-        f"flight, it has {large[fastest]:.2f} times the rate of the fastest other library ({fastest})."
+    ratios = data.ratios(source.rows[0])
+    fastest = min(data.peers(source.rows[0]), key=ratios.__getitem__)
+    return paragraph(
+        f"**Large messages.** With [16 messages of 1 MiB in flight](docs/benchmarks.md#remote-calls), this library has "
+        f"{ratios[fastest]:.2f} times the rate of the fastest other library ({fastest})."
     )
 
 

@@ -56,6 +56,7 @@ class Table:
     tools: list[str] = field(default_factory=list)
     shapes: list[str] = field(default_factory=list)
     works: list[str] = field(default_factory=list)
+    peer: str = ""
 
     def cell_id(self, shape: str, work: str) -> str:
         return "/".join([self.name, *shape.split(), work])
@@ -151,4 +152,3 @@ NO_WINNER: list[str] = DEFINITIONS["no_winner"]
 EXACT_UNITS: list[str] = DEFINITIONS["exact_units"]
 TABLES = {name: read_table(name, fields) for name, fields in DEFINITIONS["tables"].items()}
 NO_WINNER.extend(row.id for name in DEFINITIONS["no_contest"] for row in TABLES[name].rows)
-EXCERPT: dict[str, str] = DEFINITIONS["excerpt"]

@@ -32,6 +32,7 @@ class Figures(unittest.TestCase):
         done = subprocess.run([self.root / "benches/figures", *arguments], capture_output=True, text=True)
         self.assertEqual(done.returncode, 1 if fails_with else 0, done.stderr)
         self.assertIn(fails_with or "", done.stderr)
+        return done.stdout
 
     def replace(self, name, old, new):
         text = (self.root / name).read_text()
@@ -133,8 +134,34 @@ class Figures(unittest.TestCase):
         self.figures("write")
         return " ".join((self.root / "README.md").read_text().split())
 
-    def test_the_readme_names_the_worst_cell_of_the_grid(self):
-        self.assertIn("`ask 8 1 long`, has 0.10 times", self.readme_with_rate("grid", "grid/ask/8/1/long", "kameo", 10))
+    def test_the_readme_and_its_chart_describe_the_worst_local_cell(self):
+        text = self.readme_with_rate("grid", "grid/ask/8/1/socket", "kameo", 10)
+        self.assertIn("The worst has 0.10 times: 8 tasks call one actor, and the method awaits a socket.", text)
+        self.assertIn("8 tasks call one actor", (self.root / "docs/speed.svg").read_text())
+
+    def test_the_readme_and_its_chart_describe_the_best_remote_cell(self):
+        text = self.readme_with_rate("remote-grid", "remote-grid/cloned/ask/32/32/download:250000", "tarpc", 0.01)
+        self.assertIn("has 100.0 times that rate: 32 clients each download 250 kB from a cloned server.", text)
+        self.assertIn("32 clients each download", (self.root / "docs/speed.svg").read_text())
+
+    def test_each_cell_has_words_of_its_own(self):
+        script = "from report import tables, words\nfor row in tables.TABLES[input()].rows: print(words.describe(row.title))"
+        for table, cells in [("grid", 111), ("remote-grid", 112)]:
+            output = subprocess.check_output(["python3", "-c", script], input=table, cwd=self.root / "benches", text=True)
+            self.assertEqual(len(set(output.splitlines())), cells)
+
+    def test_a_goal_for_several_rows_judges_their_worst_or_their_median(self):
+        self.add_table(r"printf '%s\tdistributed-actor\t%s\n' new-a 1 new-b 5")
+        self.replace("benches/tables.toml", '"less", "A"]', '"less", "A"], ["new-b", "ns", "less", "B"]')
+        (self.root / "benches/goals.txt").write_text("new-.* | >= 2 |\nnew-.* | <= 4 |\nmedian of new-.* | >= 2 |\n")
+        output = self.figures("try", "new")
+        self.assertIn(">= 2: 1, MISSED (new-a, the worst of 2)", output)
+        self.assertIn("<= 4: 5, MISSED (new-b, the worst of 2)", output)
+        self.assertIn(">= 2: 3, met (the median of 2)", output)
+
+    def test_a_goal_that_matches_no_row_fails(self):
+        (self.root / "benches/goals.txt").write_text("nothing/.* | >= 1 |\n")
+        self.figures("check", fails_with="names no row")
 
     def test_the_readme_names_the_fastest_peer_with_large_messages(self):
         text = self.readme_with_rate("remote", "remote-1m", "tonic", 20)
