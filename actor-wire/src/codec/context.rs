@@ -45,9 +45,9 @@ impl DecodeContext {
         Self { system, limits: DecodeLimits::default(), memory: None, written: None, is_named: false, json: None }
     }
 
-    /// Returns the context for the parts of a value that is written with names.
-    pub(super) fn of_named_value(&self) -> Self {
-        Self { is_named: true, ..self.clone() }
+    /// Opens a [`scope`](Self::scope) for the parts of a value that is written with names.
+    pub(super) fn enter_named(&self) -> Scope {
+        Scope(CURRENT.with_borrow_mut(|current| current.replace(Self { is_named: true, ..self.clone() })))
     }
 
     /// Returns `true` if the innermost scope is that of a value with names.
@@ -127,7 +127,7 @@ impl DecodeContext {
 
     /// Opens a [`scope`](Self::scope) that lasts until the result is dropped.
     pub(super) fn enter(&self) -> Scope {
-        Scope(CURRENT.replace(Some(self.clone())))
+        Scope(CURRENT.with_borrow_mut(|current| current.replace(self.clone())))
     }
 
     /// Returns the context of the innermost [`scope`](Self::scope), for a `Deserialize` impl that decodes nested bytes.
@@ -157,7 +157,7 @@ pub(super) struct Scope(Option<DecodeContext>);
 
 impl Drop for Scope {
     fn drop(&mut self) {
-        CURRENT.replace(self.0.take());
+        CURRENT.with_borrow_mut(|current| std::mem::swap(current, &mut self.0));
     }
 }
 

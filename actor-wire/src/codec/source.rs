@@ -39,8 +39,19 @@ pub(super) trait Source<'de> {
     fn field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault>;
     /// Returns the variant of an enum.
     fn variant(&mut self, parts: &mut Parts<'de>) -> Result<Name<'de>, Fault>;
+    /// Passes over a [`Name::Own`].
+    fn pass_name(&mut self, _name: &str) {}
     /// Enters the value of the latest key, field or variant.
     fn value(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Entered, Fault>;
+    /// Enters the next element like [`element`](Self::element), if it has no place and need not be left. Otherwise does
+    /// nothing, and returns `false`.
+    fn try_element(&mut self, _parts: &mut Parts<'de>, _ty: Type) -> bool {
+        false
+    }
+    /// Acts like [`try_element`](Self::try_element), for the [`value`](Self::value) of a key, a field or a variant.
+    fn try_value(&mut self, _parts: &mut Parts<'de>, _ty: Type) -> bool {
+        false
+    }
     /// Returns the place of the fields of the latest variant.
     fn content(&mut self, parts: &mut Parts<'de>) -> Result<u32, Fault> {
         Ok(parts.value)
@@ -122,6 +133,8 @@ pub(super) struct Parts<'de> {
     pub(super) at: u32,
     /// The number of parts that were begun.
     pub(super) position: usize,
+    /// The position in `members` after the latest one that was found.
+    pub(super) next_member: usize,
     /// The place of the value of the latest key, field or variant.
     pub(super) value: u32,
     /// The content of an option or a newtype. For other values, only the level of nesting counts.
@@ -172,6 +185,7 @@ impl Parts<'_> {
             form: Form::Usual,
             at: NOWHERE,
             position: 0,
+            next_member: 0,
             value: NOWHERE,
             inner: Entered::at(NOWHERE),
             is_over: false,
@@ -206,6 +220,8 @@ pub(super) enum Name<'de> {
     Index(u32),
     /// It is the source's next value.
     Next,
+    /// It is the source's next value, which is known to be this one of the type's own names.
+    Own(&'static str),
 }
 
 /// What is known of values that follow a message.

@@ -16,7 +16,7 @@ use serde::de::{
 
 use super::{
     Shape,
-    named::Token,
+    named::{Token, tag},
     postcard::Fault,
     schema::FOLLOWS,
     source::{Entered, Following, NOWHERE, Name, Parts, Source, Type, Want},
@@ -90,13 +90,41 @@ macro_rules! scalars {
     )*};
 }
 
+/// A number with names mostly has the very type that is asked for, and then needs no interpretation.
+macro_rules! numbers {
+    ($($deserialize:ident $visit:ident $shape:ident)*) => {$(
+        fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
+            if let Some(reader) = self.source.as_named()
+                && let Some(Token::$shape(number)) = reader.number(tag::$shape)
+            {
+                return visitor.$visit(number);
+            }
+            scalar(self.source.scalar(self.at, Want::Simple(&Shape::$shape)), visitor)
+        }
+    )*};
+}
+
 impl<'de> Deserializer<'de> for SourceDeserializer<'_, 'de> {
     type Error = Fault;
 
-    scalars!(deserialize_u8 U8 deserialize_u16 U16 deserialize_u32 U32 deserialize_u64 U64 deserialize_u128 U128);
-    scalars!(deserialize_i8 I8 deserialize_i16 I16 deserialize_i32 I32 deserialize_i64 I64 deserialize_i128 I128);
-    scalars!(deserialize_bool Bool deserialize_f32 F32 deserialize_f64 F64);
-    scalars!(deserialize_char Char deserialize_str String deserialize_string String);
+    numbers!(deserialize_u8 visit_u8 U8 deserialize_u16 visit_u16 U16 deserialize_u32 visit_u32 U32);
+    numbers!(deserialize_i8 visit_i8 I8 deserialize_i16 visit_i16 I16 deserialize_i32 visit_i32 I32);
+    numbers!(deserialize_u64 visit_u64 U64 deserialize_i64 visit_i64 I64);
+    numbers!(deserialize_f32 visit_f32 F32 deserialize_f64 visit_f64 F64);
+    scalars!(deserialize_bool Bool deserialize_char Char deserialize_u128 U128 deserialize_i128 I128);
+
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
+        if let Some(reader) = self.source.as_named()
+            && let Some(text) = reader.short_text()
+        {
+            return visitor.visit_borrowed_str(text);
+        }
+        scalar(self.source.scalar(self.at, Want::Simple(&Shape::String)), visitor)
+    }
+
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
+        self.deserialize_str(visitor)
+    }
 
     fn is_human_readable(&self) -> bool {
         self.source.is_readable()
@@ -116,6 +144,11 @@ impl<'de> Deserializer<'de> for SourceDeserializer<'_, 'de> {
 
     /// The keys of a flattened map come this way, so all kinds are passed on.
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
+        if let Some(reader) = self.source.as_named()
+            && let Some(text) = reader.short_identifier()
+        {
+            return visitor.visit_borrowed_str(text);
+        }
         scalar(self.source.scalar(self.at, Want::Identifier), visitor)
     }
 
@@ -312,6 +345,8 @@ impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
         {
             self.parts.bytes = rest;
             seed.deserialize(Byte(*byte))
+        } else if self.source.try_element(self.parts, type_of!(S::Value)) {
+            seed.deserialize(SourceDeserializer { source: self.source, at: NOWHERE })
         } else {
             match self.source.element(self.parts, type_of!(S::Value)) {
                 Ok(Some(entered)) => read(self.source, Ok(entered), seed),
@@ -338,6 +373,9 @@ impl<'de> MapAccess<'de> for Elements<'_, 'de> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Fault> {
+        if self.source.try_value(self.parts, type_of!(S::Value)) {
+            return seed.deserialize(SourceDeserializer { source: self.source, at: NOWHERE });
+        }
         let entered = self.source.value(self.parts, type_of!(S::Value));
         read(self.source, entered, seed)
     }
@@ -365,6 +403,9 @@ impl<'de> MapAccess<'de> for Fields<'_, 'de> {
 
     #[inline(never)]
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Fault> {
+        if self.source.try_value(self.parts, type_of!(S::Value)) {
+            return seed.deserialize(SourceDeserializer { source: self.source, at: NOWHERE });
+        }
         let entered = self.source.value(self.parts, type_of!(S::Value));
         read(self.source, entered, seed)
     }
@@ -424,18 +465,27 @@ struct Key<'a, 'de> {
 
 impl<'de> Key<'_, 'de> {
     /// Returns the name as `Text` or `U32`, if it is a name or a position.
-    #[inline(never)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn identifier(self) -> Result<Token<'de>, Fault> {
-        Ok(match self.name {
-            Name::Text(name) => Token::Text(name),
-            Name::Index(index) => Token::U32(index),
-            Name::Next => match self.source.scalar(NOWHERE, Want::Identifier)? {
-                token @ Token::Text(_) => token,
-                token @ Token::Bytes(bytes) => str::from_utf8(bytes).map_or(token, Token::Text),
-                token => token.converted(&Shape::U32),
-            },
-        })
+        match self.name {
+            Name::Own(name) => {
+                self.source.pass_name(name);
+                Ok(Token::Text(name))
+            }
+            Name::Text(name) => Ok(Token::Text(name)),
+            Name::Index(index) => Ok(Token::U32(index)),
+            Name::Next => next_identifier(self.source),
+        }
     }
+}
+
+#[inline(never)]
+fn next_identifier<'de>(source: &mut dyn Source<'de>) -> Result<Token<'de>, Fault> {
+    Ok(match source.scalar(NOWHERE, Want::Identifier)? {
+        token @ Token::Text(_) => token,
+        token @ Token::Bytes(bytes) => str::from_utf8(bytes).map_or(token, Token::Text),
+        token => token.converted(&Shape::U32),
+    })
 }
 
 macro_rules! keys {
@@ -448,7 +498,7 @@ macro_rules! keys {
         match $key.name {
             Name::Text(name) => StrDeserializer::new(name).$deserialize($($argument),*),
             Name::Index(index) => U32Deserializer::new(index).$deserialize($($argument),*),
-            Name::Next => SourceDeserializer { source: $key.source, at: NOWHERE }.$deserialize($($argument),*),
+            Name::Next | Name::Own(_) => SourceDeserializer { source: $key.source, at: NOWHERE }.$deserialize($($argument),*),
         }
     };
 }
@@ -471,7 +521,7 @@ impl<'de> Deserializer<'de> for Key<'_, 'de> {
     }
 
     fn is_human_readable(&self) -> bool {
-        !matches!(self.name, Name::Next) || self.source.is_readable()
+        !matches!(self.name, Name::Next | Name::Own(_)) || self.source.is_readable()
     }
 
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {

@@ -10,7 +10,7 @@ use std::any::type_name;
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use super::{
-    named::{NamedReader, Token},
+    named::{NamedReader, Token, tag},
     postcard::Fault,
     source::{NOWHERE, Parts, Source, Type, Want},
     source_deserializer::{SourceDeserializer, ended, scalar, type_of},
@@ -48,7 +48,7 @@ impl<'de> Deserializer<'de> for Untyped<'_, 'de> {
     type Error = Fault;
 
     typed! {
-        deserialize_ignored_any() deserialize_identifier() deserialize_bool() deserialize_f32() deserialize_f64()
+        deserialize_ignored_any() deserialize_bool() deserialize_f32() deserialize_f64()
         deserialize_u8() deserialize_u16() deserialize_u32() deserialize_u64() deserialize_u128()
         deserialize_i8() deserialize_i16() deserialize_i32() deserialize_i64() deserialize_i128()
         deserialize_char() deserialize_bytes() deserialize_byte_buf()
@@ -67,14 +67,25 @@ impl<'de> Deserializer<'de> for Untyped<'_, 'de> {
 
     #[inline]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        if self.0.is_in_untyped() {
-            if let Some(text) = self.0.short_text() {
-                return visitor.visit_borrowed_str(text);
-            } else if let Some(number) = self.0.unsigned() {
-                return visitor.visit_u64(number);
-            }
+        if !self.0.begin_untyped_scalar(type_name::<V::Value>()) {
+            self.whole(visitor)
+        } else if let Some(text) = self.0.short_text() {
+            visitor.visit_borrowed_str(text)
+        } else if let Some(Token::U64(number)) = self.0.number(tag::U64) {
+            visitor.visit_u64(number)
+        } else if let Some(Token::U32(number)) = self.0.number(tag::U32) {
+            visitor.visit_u32(number)
+        } else {
+            scalar(self.0.untyped_scalar(), visitor)
         }
-        self.whole(visitor)
+    }
+
+    #[inline]
+    fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
+        match self.0.short_identifier() {
+            Some(text) => visitor.visit_borrowed_str(text),
+            None => scalar(self.0.scalar(NOWHERE, Want::Identifier), visitor),
+        }
     }
 
     #[inline]

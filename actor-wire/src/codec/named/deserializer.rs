@@ -30,17 +30,16 @@ pub(in crate::codec) fn deserialize(
     slot: &mut dyn Slot,
     input: &mut Bytes,
     context: &DecodeContext,
-    log: Option<&mut ReadLog>,
 ) -> Result<(), CodecError> {
     let packed = if context.json().is_some() { None } else { packed(input) };
     let left = match packed {
-        None => read(slot, input, input.len(), context, log)?,
+        None => read(slot, input, input.len(), context, None)?,
         Some(mut rest) => {
             let mut budget = Budget::new(context.limits(), context.memory(), input.len(), 0);
             let unpacked = unpack(&mut rest, &mut budget);
             let _release = OnDrop(|| budget.release());
             let unpacked = unpacked.map_err(|fault| refusal(&fault, &[]))?;
-            if read(slot, &unpacked, input.len(), context, log)? > 0 {
+            if read(slot, &unpacked, input.len(), context, None)? > 0 {
                 return Err(refusal(&Fault::Packing, &[]));
             }
             rest.left()
@@ -48,6 +47,16 @@ pub(in crate::codec) fn deserialize(
     };
     keep_last(input, left);
     Ok(())
+}
+
+/// Reads a value that this process has just written, from its mark on. Returns the number of bytes left.
+pub(in crate::codec) fn read_back(
+    slot: &mut dyn Slot,
+    input: &[u8],
+    context: &DecodeContext,
+    log: &mut ReadLog,
+) -> Result<usize, CodecError> {
+    read(slot, input, input.len(), context, Some(log))
 }
 
 /// Reads one value, whose memory is limited by the `length` of its message. Returns the number of bytes left.
@@ -63,7 +72,7 @@ fn read(
     let mut source = NamedReader::new(input, context, length, size, &kept)?;
     let start = source.reader;
     source.log = log;
-    let _scope = context.of_named_value().enter();
+    let _scope = context.enter_named();
     // Only JSON has a second attempt, with the binary forms of its types. Any other fault ends the loop with an error.
     while let Err(fault) = slot.fill(&mut source) {
         if let Some(log) = &mut source.log {
@@ -72,8 +81,7 @@ fn read(
         source.begin_again(&fault, context, size)?;
     }
     source.budget.settle();
-    // A log means that the sender reads its own value back. Only the value of a peer can have a renamed field.
-    if source.log.is_none() && source.json.is_none() && !source.unchecked.is_empty() {
+    if !source.unchecked.is_empty() {
         check_names(slot, start.rest(), source.dialect, &source.unchecked)?;
     }
     Ok(source.reader.left())
@@ -81,7 +89,7 @@ fn read(
 
 /// Refuses a value that may have lost a field, because the sender has another name for it.
 fn check_names(value: &dyn Slot, sent: &[u8], dialect: Dialect, unchecked: &[usize]) -> Result<(), CodecError> {
-    let mut writer = Writer::appending(Vec::with_capacity(sent.len().min(WRITTEN_CAPACITY_MAX)), dialect);
+    let mut writer = Writer::for_length(sent.len().min(WRITTEN_CAPACITY_MAX), dialect);
     // A type that the program only receives need not be writable.
     let is_written = matches!(catch_panic(|| Trial::run(|| value.write(&mut writer))), Ok(Ok(())));
     if !is_written {

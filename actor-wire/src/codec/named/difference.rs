@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::{
     ReadLog,
-    token::{Token, take_end},
+    token::{Token, tag, take_end, take_raw},
 };
 use crate::{codec::postcard::Reader, hash::hash_bytes};
 
@@ -121,36 +121,58 @@ fn parts(value: &[u8]) -> Vec<ValuePart<'_>> {
 }
 
 /// Takes the next value, and returns its hash. The hashes of its parts are added up, so that their order does not count.
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn digest(reader: &mut Reader<'_>) -> u64 {
-    let before = reader.rest();
-    let tag = before.first().copied().unwrap_or_default().into();
-    let unordered = |bytes: &[u8]| bytes.iter().fold(0_u64, |sum, byte| sum.wrapping_add(pair(1, (*byte).into())));
-    let content = match Token::read(reader) {
-        Ok(Token::Some) => digest(reader),
-        Ok(Token::Text(text)) => unordered(text.as_bytes()),
-        Ok(Token::Bytes(bytes) | Token::ByteList(bytes)) => unordered(bytes),
-        Ok(kind @ (Token::List | Token::Tuple | Token::Map)) => {
-            let mut sum = 0_u64;
-            let mut position = 0_u64;
-            while reader.left() > 0 && !take_end(reader) {
-                let place = if kind == Token::Map { digest(reader) } else { position };
-                sum = sum.wrapping_add(pair(place, digest(reader)));
-                if kind == Token::Tuple {
-                    position = position.wrapping_add(1);
-                }
-            }
-            sum
-        }
-        _ => hash_bytes(before.get(..before.len().saturating_sub(reader.left())).unwrap_or_default()),
+    let Some((tag, bytes)) = take_raw(reader) else {
+        *reader = Reader::new(&[]);
+        return 0;
     };
-    pair(tag, content)
+    let content = match tag {
+        tag::TEXT | tag::BYTES | tag::BYTE_LIST => bytes.iter().copied().map(byte_hash).fold(0, u64::wrapping_add),
+        tag::SOME | tag::LIST | tag::TUPLE | tag::MAP => digest_parts(tag, reader),
+        _ => hash_bytes(bytes),
+    };
+    // Rotated, so that a tag does not cancel a text of the same byte.
+    mix(byte_hash(tag).rotate_left(1) ^ content)
+}
+
+/// Takes the parts of a value that has begun with the tag `kind`, and returns their hash.
+fn digest_parts(kind: u8, reader: &mut Reader<'_>) -> u64 {
+    if kind == tag::SOME {
+        return digest(reader);
+    }
+    let mut sum = 0_u64;
+    let mut position = 0_u64;
+    while reader.left() > 0 && !take_end(reader) {
+        let place = if kind == tag::MAP { digest(reader) } else { position };
+        sum = sum.wrapping_add(pair(place, digest(reader)));
+        if kind == tag::TUPLE {
+            position = position.wrapping_add(1);
+        }
+    }
+    sum
+}
+
+#[allow(clippy::indexing_slicing, reason = "the table has an entry for each byte")]
+fn byte_hash(byte: u8) -> u64 {
+    static HASHES: [u64; 256] = {
+        let mut hashes = [0; 256];
+        let mut byte = 0;
+        while byte < hashes.len() {
+            hashes[byte] = pair(1, byte as u64);
+            byte += 1;
+        }
+        hashes
+    };
+    HASHES[usize::from(byte)]
 }
 
 /// Mixes two hashes into one, in which their order counts.
-fn pair(first: u64, second: u64) -> u64 {
-    let mix = |value: u64| {
-        let value = (value ^ value >> 31).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        (value ^ value >> 29).wrapping_mul(0xd6e8_feb8_6659_fd93)
-    };
+const fn pair(first: u64, second: u64) -> u64 {
     mix(mix(first) ^ second)
+}
+
+const fn mix(value: u64) -> u64 {
+    let value = (value ^ value >> 31).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    (value ^ value >> 29).wrapping_mul(0xd6e8_feb8_6659_fd93)
 }

@@ -19,16 +19,17 @@ mod read_log;
 mod reader;
 mod renamed;
 mod serializer;
+mod short;
 mod token;
 
 pub use self::piece::Piece;
 pub(super) use self::{
     byte_lists::Released,
-    deserializer::deserialize,
+    deserializer::{deserialize, read_back},
     difference::{difference, is_conversion},
     packed::pack,
     read_log::ReadLog,
     reader::{JSON_VALUE, NamedReader},
     serializer::{Unwritable, Writer},
-    token::{Dialect, MARK, Token},
+    token::{Dialect, MARK, Token, tag},
 };

@@ -6,6 +6,7 @@ use super::{
     fault_path::{FaultPath, refusal},
     json_input::{JsonInput, Kept, Meaning, RAW_VALUE, integer},
     read_log::ReadLog,
+    short,
     token::{Dialect, MARK, Token, skip_value, tag, take_end},
 };
 use crate::codec::{
@@ -32,6 +33,8 @@ pub(in crate::codec) struct NamedReader<'de> {
     pub(super) dialect: Dialect,
     /// The writer's schema, if it has another version of the type. The numbers of places are then its nodes.
     written: Option<&'de Schema>,
+    /// `true` if there is neither such a schema nor JSON, so that no part needs a place or an interpretation.
+    is_direct: bool,
     /// The number of open values whose type asks what comes next. It has a limit of its own, because serde buffers most
     /// such values, and then walks the buffer on a stack that is not measured.
     untyped: u32,
@@ -49,8 +52,6 @@ pub(in crate::codec) struct NamedReader<'de> {
     entered: &'static str,
     /// The number of bytes left where the latest name of a field or a variant began.
     name_at: usize,
-    /// That name and what follows it, if it is one of the type's own.
-    name: Option<(&'de str, Reader<'de>)>,
     /// `true` once the type has read the keys of a map as names, as a struct with a flattened field does.
     is_flattened: bool,
     /// The numbers of bytes left where the type has buffered or passed over a part, of which no schema has the names.
@@ -59,6 +60,7 @@ pub(in crate::codec) struct NamedReader<'de> {
 
 impl<'de> NamedReader<'de> {
     /// Begins to read a value of `size` bytes, whose memory is limited by the `length` of its message.
+    #[inline]
     pub(super) fn new(
         input: &'de [u8],
         context: &'de DecodeContext,
@@ -81,6 +83,7 @@ impl<'de> NamedReader<'de> {
     }
 
     /// Creates a reader that stands at the first token of the value.
+    #[inline]
     fn at(
         reader: Reader<'de>,
         dialect: Dialect,
@@ -94,6 +97,7 @@ impl<'de> NamedReader<'de> {
             budget: Budget::new(context.limits(), context.memory(), length, size),
             dialect,
             written: if json.is_some() { None } else { context.written() },
+            is_direct: json.is_none() && context.written().is_none(),
             untyped: 0,
             untyped_max: (context.limits().depth_max / 8).max(256),
             key_at: usize::MAX,
@@ -104,7 +108,6 @@ impl<'de> NamedReader<'de> {
             log: None,
             entered: "",
             name_at: usize::MAX,
-            name: None,
             is_flattened: false,
             unchecked: Vec::new(),
         }
@@ -141,17 +144,22 @@ impl<'de> NamedReader<'de> {
 
     /// Notes a part that the type buffers or passes over, and in which it may lose a field.
     fn note_unchecked(&mut self, left: usize) {
-        if self.untyped == 0 && self.json.is_none() {
+        // A log means that the sender reads its own value back. Only the value of a peer can have a renamed field.
+        if self.untyped == 0 && self.json.is_none() && self.log.is_none() {
             self.unchecked.push(left);
         }
     }
 
     /// Notes a part for which the type asks what comes next: as untyped, and as unchecked if it may lose a field.
-    fn note_any(&mut self, left: usize, token: &Token<'de>, ty: Type) {
+    ///
+    /// `part` is the rest of the input, from that part on.
+    #[inline(never)]
+    fn note_any(&mut self, part: &[u8], ty: &str) {
+        let left = part.len();
         self.note_untyped(left);
         // serde may buffer such a part, and lose a field in it. A `serde_json::Value` keeps all that it reads.
-        if (self.is_flattened || matches!(token, Token::List | Token::Tuple | Token::Map))
-            && (ty.name != JSON_VALUE || !matches!(self.entered, JSON_VALUE | OPTIONAL_JSON_VALUE))
+        if (self.is_flattened || matches!(part, [tag::LIST | tag::TUPLE | tag::MAP, ..]))
+            && (ty != JSON_VALUE || !matches!(self.entered, JSON_VALUE | OPTIONAL_JSON_VALUE))
         {
             self.note_unchecked(left);
         }
@@ -182,10 +190,23 @@ impl<'de> NamedReader<'de> {
         Ok(token)
     }
 
-    /// Returns `true` inside a value whose type has asked what comes next.
+    /// Begins a bool, a number or a text, for a type that asks what comes next. Returns `false` if it is something else.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    pub(in crate::codec) fn begin_untyped_scalar(&mut self, ty: &str) -> bool {
+        let [tag::FALSE..=tag::TEXT, ..] = self.plain() else { return false };
+        if self.untyped == 0 {
+            self.note_any(self.reader.rest(), ty);
+        }
+        true
+    }
+
+    /// Reads the value that [`begin_untyped_scalar`](Self::begin_untyped_scalar) has begun.
     #[inline]
-    pub(in crate::codec) fn is_in_untyped(&self) -> bool {
-        self.untyped > 0
+    pub(in crate::codec) fn untyped_scalar(&mut self) -> Result<Token<'de>, Fault> {
+        match self.reader.rest() {
+            [tag::TEXT, ..] => self.token(Meaning::Any),
+            _ => Token::read(&mut self.reader),
+        }
     }
 
     /// Returns the rest of the input for the fast paths. It is empty for JSON, and for an element of a byte string.
@@ -195,38 +216,41 @@ impl<'de> NamedReader<'de> {
     }
 
     /// Reads a short text, if that comes next and has no fault. Most tokens are such.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(in crate::codec) fn short_text(&mut self) -> Option<&'de str> {
         let [tag::TEXT, length @ ..0x80, rest @ ..] = self.plain() else { return None };
         let (text, rest) = rest.split_at_checked(usize::from(*length))?;
         let text = str::from_utf8(text).ok()?;
-        self.budget.charge(text.len()).ok()?;
+        if !self.budget.try_charge(text.len()) {
+            return None;
+        }
         self.reader = Reader::new(rest);
         Some(text)
     }
 
-    /// Reads a `u64`, if that comes next and has no fault.
+    /// Acts like [`short_text`](Self::short_text), for a type that asks for a name. Notes if that is the key of a map.
+    #[inline]
+    pub(in crate::codec) fn short_identifier(&mut self) -> Option<&'de str> {
+        if self.name_at != self.reader.left() {
+            self.is_flattened = true;
+        }
+        self.short_text()
+    }
+
+    /// Reads a number with this tag, if that comes next and has no fault.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    pub(in crate::codec) fn unsigned(&mut self) -> Option<u64> {
-        let mut after = Reader::new(self.plain().strip_prefix(&[tag::U64])?);
-        let number = after.varint_u64().ok()?;
+    pub(in crate::codec) fn number(&mut self, tag: u8) -> Option<Token<'de>> {
+        let mut after = Reader::new(self.plain());
+        if after.rest().first() != Some(&tag) {
+            return None;
+        }
+        let number = Token::read_in_place(&mut after).ok()?;
         self.reader = after;
         Some(number)
     }
 
-    /// Reads a short text, a bool or a number, if that comes next and needs no interpretation.
-    #[cfg_attr(not(debug_assertions), inline(always))]
-    fn plain_token(&mut self) -> Option<Result<Token<'de>, Fault>> {
-        match self.plain() {
-            [tag::FALSE..=tag::F64, ..] if self.key_at != self.reader.left() => {
-                Some(Token::read_in_place(&mut self.reader))
-            }
-            _ => self.short_text().map(|text| Ok(Token::Text(text))),
-        }
-    }
-
     /// Does what [`Source::element`] does, for a type that has asked what comes next. Returns `false` at the end.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(in crate::codec) fn untyped_element(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<bool, Fault> {
         if parts.form == Form::Bytes {
             return self.element(parts, ty).map(|entered| entered.is_some());
@@ -300,12 +324,43 @@ impl<'de> NamedReader<'de> {
         at
     }
 
+    /// Does what [`Source::open`] does, for a value that is written as its type asks. Does nothing for any other.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn try_open(&mut self, parts: &mut Parts<'de>) -> Option<Token<'de>> {
+        if !self.is_direct || self.byte.is_some() {
+            return None;
+        }
+        let all = self.reader.rest();
+        let (first, rest) = all.split_first()?;
+        let is_any = matches!(parts.want, Want::Any);
+        let (token, form, rest) = match (parts.want, *first) {
+            (Want::Any, _) if self.untyped >= self.untyped_max => return None,
+            (Want::Struct | Want::StructVariant | Want::Map | Want::Any, tag::MAP) => (Token::Map, Form::Usual, rest),
+            (Want::List | Want::Tuple | Want::Any, tag::LIST | tag::TUPLE) => (Token::List, Form::List, rest),
+            (Want::Option, tag::FALSE..) => {
+                self.entered = parts.ty.name;
+                (Token::Some, Form::Inner, all)
+            }
+            _ => return None,
+        };
+        parts.inner.outer = self.budget.try_enter(parts.ty.size)?;
+        parts.form = form;
+        self.reader = Reader::new(rest);
+        if is_any {
+            if self.untyped == 0 {
+                self.note_any(all, parts.ty.name);
+            }
+            self.untyped = self.untyped.wrapping_add(1);
+        }
+        Some(token)
+    }
+
     /// Does what [`Source::open`] does, without its fast path. Reads the start of a value, and notes in `parts` the
     /// form in which its parts are written.
     #[inline(never)]
     fn open_any_form(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
         let want = parts.want;
-        let left = self.reader.left();
+        let all = self.reader.rest();
         let at = if matches!(want, Want::Any) { NOWHERE } else { self.unwrapped(at, want) };
         parts.at = at;
         let token = match want {
@@ -325,17 +380,11 @@ impl<'de> NamedReader<'de> {
             }
             Want::Bytes => self.token(Meaning::Bytes)?,
             Want::List => self.token(Meaning::List)?,
-            _ => match self.plain() {
-                [tag @ (tag::LIST | tag::MAP), rest @ ..] => {
-                    self.reader = Reader::new(rest);
-                    if *tag == tag::MAP { Token::Map } else { Token::List }
-                }
-                _ => self.token(Meaning::Any)?,
-            },
+            _ => self.token(Meaning::Any)?,
         };
         match (want, token, &mut self.log) {
-            (Want::Bytes | Want::List, Token::ByteList(_), Some(log)) => log.byte_strings.push(left),
-            (Want::Any, ..) if self.untyped == 0 => self.note_any(left, &token, parts.ty),
+            (Want::Bytes | Want::List, Token::ByteList(_), Some(log)) => log.byte_strings.push(all.len()),
+            (Want::Any, ..) if self.untyped == 0 => self.note_any(all, parts.ty.name),
             _ => {}
         }
         let opened = match (want, token) {
@@ -422,17 +471,24 @@ impl<'de> NamedReader<'de> {
     /// Acts like [`begin_part`](Self::begin_part), for a value that is not written as pairs.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn begin_entry(&mut self, parts: &mut Parts<'de>) -> bool {
-        parts.is_in_value = false;
-        parts.is_over = parts.is_over || take_end(&mut self.reader);
-        if parts.is_over {
+        if parts.is_over || take_end(&mut self.reader) {
+            parts.is_in_value = false;
+            parts.is_over = true;
             return false;
         }
-        parts.position = parts.position.saturating_add(1);
+        self.note_entry(parts);
+        true
+    }
+
+    /// Notes that a part begins here.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn note_entry(&mut self, parts: &mut Parts<'de>) {
+        parts.is_in_value = false;
+        parts.position = parts.position.wrapping_add(1);
         if parts.form != Form::List {
             parts.key = self.reader;
             self.key_at = self.reader.left();
         }
-        true
     }
 
     /// Charges the memory of an element, a key or a value of a map, before it is read.
@@ -443,25 +499,49 @@ impl<'de> NamedReader<'de> {
         Ok(())
     }
 
+    /// Does what [`Source::field`] does, without its fast path.
+    ///
+    /// A field that a derived type does not know is passed over, as in the compact encoding of another version. So
+    /// `deny_unknown_fields` does not make an upgrade depend on the encoding.
+    #[inline(never)]
+    fn any_field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault> {
+        while self.begin_part(parts)? {
+            match self.member(parts) {
+                None if parts.is_derived() => {
+                    Token::read(&mut self.reader)?;
+                    if parts.value == NOWHERE {
+                        self.note_unchecked(self.reader.left());
+                    }
+                    self.skip()?;
+                }
+                name => return Ok(Some(name.unwrap_or(Name::Next))),
+            }
+        }
+        Ok(None)
+    }
+
     /// Returns the name of the field or variant that comes next, and notes the place of its value. Returns `None` if the
     /// type has none of the names that the writer has for it.
     fn member(&mut self, parts: &mut Parts<'de>) -> Option<Name<'de>> {
         let mut after = self.reader;
         parts.value = NOWHERE;
         self.name_at = after.left();
-        // The usual name is that of the type's own field at this position. It needs no check that it is UTF-8.
-        let usual = if self.json.is_some() { None } else { parts.members.get(parts.position.wrapping_sub(1)) };
-        self.name = usual.and_then(|name| Some((*name, after_text(after, name)?)));
-        if self.name.is_some() && self.written.is_none() {
-            return Some(Name::Next);
-        }
         if self.json.is_some() {
             return Some(Name::Next);
         }
-        let Ok(Token::Text(name)) = Token::read(&mut after) else { return Some(Name::Next) };
+        let own = own_name(after.rest(), parts);
+        let name = match own {
+            Some(name) => name,
+            None => match Token::read(&mut after) {
+                Ok(Token::Text(name)) => name,
+                _ => return Some(Name::Next),
+            },
+        };
         let member = self.shape(parts.at).members().iter().find(|member| member.has_name(name));
         parts.value = member.map_or(NOWHERE, Member::node);
-        if self.name.is_some() || parts.members.contains(&name) {
+        if let Some(name) = own {
+            return Some(Name::Own(name));
+        } else if parts.members.contains(&name) {
             return Some(Name::Next);
         }
         // The type does not know this name, but the writer's schema may have an alias of it that the type knows.
@@ -471,95 +551,9 @@ impl<'de> NamedReader<'de> {
         Some(Name::Text(known))
     }
 
-    /// Ends a list or a map. Fails if the visitor has left something unread.
-    fn end(&mut self, parts: &Parts<'de>) -> Result<(), Fault> {
-        if parts.is_over || take_end(&mut self.reader) {
-            return Ok(());
-        } else if parts.is_tuple() && self.finding(parts.at) == Finding::Longer {
-            return self.skip_to_end();
-        } else if self.json.is_some() {
-            return Err(Fault::custom("the array or object has too many elements"));
-        }
-        Token::read(&mut self.reader)?;
-        Err(Fault::custom("more elements are written than the type's `Deserialize` reads"))
-    }
-}
-
-/// Returns what follows the next token, if that is this short text.
-fn after_text<'de>(reader: Reader<'de>, text: &str) -> Option<Reader<'de>> {
-    match reader.rest() {
-        [tag::TEXT, length @ ..0x80, rest @ ..] if usize::from(*length) == text.len() => {
-            rest.strip_prefix(text.as_bytes()).map(Reader::new)
-        }
-        _ => None,
-    }
-}
-
-impl<'de> Source<'de> for NamedReader<'de> {
-    #[cfg_attr(not(debug_assertions), inline(always))]
-    fn enter(&mut self, at: u32, ty: Type) -> Result<Entered, Fault> {
-        self.entered = ty.name;
-        if self.finding(at) == Finding::First { self.enter_first(at) } else { Ok(Entered::at(at)) }
-    }
-
-    fn leave(&mut self, entered: Entered, is_read: bool) -> Result<(), Fault> {
-        if is_read && entered.first_of != NOWHERE { self.skip_to_end() } else { Ok(()) }
-    }
-
-    fn as_named(&mut self) -> Option<&mut Self> {
-        Some(self)
-    }
-
-    fn scalar(&mut self, _: u32, want: Want) -> Result<Token<'de>, Fault> {
-        // A text may stand for a number, if it is a key.
-        if let Want::Simple(shape) = want
-            && (matches!(shape, Shape::String) || self.key_at != self.reader.left())
-            && let Some(token) = self.plain_token()
-        {
-            return token;
-        }
-        let meaning = match want {
-            Want::Ignored => {
-                self.note_unchecked(self.reader.left());
-                return self.skip().map(|()| Token::Unit);
-            }
-            Want::Identifier if self.name_at != self.reader.left() => {
-                self.is_flattened = true;
-                if let Some(text) = self.short_text() {
-                    return Ok(Token::Text(text));
-                }
-                Meaning::Text
-            }
-            Want::Identifier if self.name.is_some() => {
-                let (name, after) = self.name.take().ok_or(Fault::CutOff)?;
-                self.reader = after;
-                return self.budget.charge(name.len()).map(|()| Token::Text(name));
-            }
-            Want::Simple(Shape::Unit) => Meaning::Unit,
-            Want::Simple(Shape::Bool) => Meaning::Bool,
-            Want::Simple(Shape::F32) => Meaning::F32,
-            Want::Simple(Shape::F64) => Meaning::F64,
-            Want::Simple(Shape::Char | Shape::String) | Want::Identifier => Meaning::Text,
-            _ => Meaning::Integer,
-        };
-        self.token(meaning)
-    }
-
-    fn open(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
-        if matches!(parts.want, Want::Any)
-            && self.untyped > 0
-            && let Some(token) = self.plain_token()
-        {
-            return token;
-        }
-        self.open_any_form(at, parts)
-    }
-
-    fn close(&mut self, parts: &mut Parts<'de>, is_read: bool) -> Result<(), Fault> {
-        self.budget.leave(parts.inner.outer);
-        if matches!(parts.want, Want::Any) {
-            self.untyped = self.untyped.saturating_sub(1);
-        }
+    /// Takes what is left of a value that is closed, or notes where its fault is.
+    #[inline(never)]
+    fn close_any_form(&mut self, parts: &Parts<'de>, is_read: bool) -> Result<(), Fault> {
         let ended = match parts.form {
             Form::Inner => self.leave(parts.inner, is_read),
             _ if !is_read => {
@@ -582,16 +576,100 @@ impl<'de> Source<'de> for NamedReader<'de> {
         ended
     }
 
+    /// Ends a list or a map. Fails if the visitor has left something unread.
+    fn end(&mut self, parts: &Parts<'de>) -> Result<(), Fault> {
+        if parts.is_over || take_end(&mut self.reader) {
+            return Ok(());
+        } else if parts.is_tuple() && self.finding(parts.at) == Finding::Longer {
+            return self.skip_to_end();
+        } else if self.json.is_some() {
+            return Err(Fault::custom("the array or object has too many elements"));
+        }
+        Token::read(&mut self.reader)?;
+        Err(Fault::custom("more elements are written than the type's `Deserialize` reads"))
+    }
+}
+
+/// Returns the type's own name that is at the front of `input`, which then needs no check that it is UTF-8.
+///
+/// Fields are mostly written in their order, so the search begins after the previous one.
+#[cfg_attr(not(debug_assertions), inline(always))]
+fn own_name(input: &[u8], parts: &mut Parts<'_>) -> Option<&'static str> {
+    let [tag::TEXT, length @ ..0x80, rest @ ..] = input else { return None };
+    let text = rest.get(..usize::from(*length))?;
+    let mut position = parts.next_member;
+    loop {
+        let name = parts.members.get(position)?;
+        position = position.wrapping_add(1);
+        if short::is_equal(name.as_bytes(), text) {
+            parts.next_member = position;
+            return Some(name);
+        }
+    }
+}
+
+impl<'de> Source<'de> for NamedReader<'de> {
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn enter(&mut self, at: u32, ty: Type) -> Result<Entered, Fault> {
+        self.entered = ty.name;
+        if self.finding(at) == Finding::First { self.enter_first(at) } else { Ok(Entered::at(at)) }
+    }
+
+    fn leave(&mut self, entered: Entered, is_read: bool) -> Result<(), Fault> {
+        if is_read && entered.first_of != NOWHERE { self.skip_to_end() } else { Ok(()) }
+    }
+
+    fn as_named(&mut self) -> Option<&mut Self> {
+        Some(self)
+    }
+
+    fn scalar(&mut self, _: u32, want: Want) -> Result<Token<'de>, Fault> {
+        if let (Want::Simple(_), [tag::FALSE..=tag::F64, ..]) = (want, self.plain()) {
+            return Token::read(&mut self.reader);
+        }
+        let meaning = match want {
+            Want::Ignored => {
+                self.note_unchecked(self.reader.left());
+                return self.skip().map(|()| Token::Unit);
+            }
+            Want::Identifier => match self.short_identifier() {
+                Some(text) => return Ok(Token::Text(text)),
+                None => Meaning::Text,
+            },
+            Want::Simple(Shape::Unit) => Meaning::Unit,
+            Want::Simple(Shape::Bool) => Meaning::Bool,
+            Want::Simple(Shape::F32) => Meaning::F32,
+            Want::Simple(Shape::F64) => Meaning::F64,
+            Want::Simple(Shape::Char | Shape::String) => Meaning::Text,
+            _ => Meaning::Integer,
+        };
+        self.token(meaning)
+    }
+
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn open(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
+        match self.try_open(parts) {
+            Some(token) => Ok(token),
+            None => self.open_any_form(at, parts),
+        }
+    }
+
+    #[inline]
+    fn close(&mut self, parts: &mut Parts<'de>, is_read: bool) -> Result<(), Fault> {
+        self.budget.leave(parts.inner.outer);
+        if matches!(parts.want, Want::Any) {
+            self.untyped = self.untyped.saturating_sub(1);
+        }
+        match parts.form {
+            Form::Usual | Form::List if is_read && (parts.is_over || take_end(&mut self.reader)) => Ok(()),
+            Form::Inner | Form::NameAlone if is_read && self.is_direct => Ok(()),
+            _ => self.close_any_form(parts, is_read),
+        }
+    }
+
     fn element(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Option<Entered>, Fault> {
         let form = parts.form;
         let at = match form {
-            Form::Usual | Form::List if self.written.is_none() => {
-                if !self.begin_part(parts)? {
-                    return Ok(None);
-                }
-                self.entered = ty.name;
-                return self.charge(ty).map(|()| Some(Entered::at(NOWHERE)));
-            }
             // A text must not become a list of other numbers.
             Form::Bytes if self.json.is_some() && ty.size != 1 => {
                 return Err(Fault::custom("expected an array, found a text"));
@@ -621,31 +699,41 @@ impl<'de> Source<'de> for NamedReader<'de> {
         self.enter(at, ty).map(Some)
     }
 
-    /// A field that a derived type does not know is passed over, as in the compact encoding of another version. So
-    /// `deny_unknown_fields` does not make an upgrade depend on the encoding.
     fn field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault> {
-        while self.begin_part(parts)? {
-            match self.member(parts) {
-                None if parts.is_derived() => {
-                    Token::read(&mut self.reader)?;
-                    if parts.value == NOWHERE {
-                        self.note_unchecked(self.reader.left());
-                    }
-                    self.skip()?;
-                }
-                name => return Ok(Some(name.unwrap_or(Name::Next))),
+        if self.is_direct && !parts.is_over {
+            if let Some(name) = own_name(self.reader.rest(), parts) {
+                self.note_entry(parts);
+                self.name_at = self.reader.left();
+                return Ok(Some(Name::Own(name)));
+            } else if take_end(&mut self.reader) {
+                parts.is_in_value = false;
+                parts.is_over = true;
+                return Ok(None);
             }
         }
-        Ok(None)
+        self.any_field(parts)
     }
 
     fn variant(&mut self, parts: &mut Parts<'de>) -> Result<Name<'de>, Fault> {
         // `open_enum` has stored there how many bytes were left where the enum began.
         let left = std::mem::take(&mut parts.position);
+        if self.is_direct
+            && let Some(name) = own_name(self.reader.rest(), parts)
+        {
+            self.name_at = self.reader.left();
+            return Ok(Name::Own(name));
+        }
         Ok(self.member(parts).unwrap_or_else(|| {
             self.note_untyped(left);
             Name::Next
         }))
+    }
+
+    fn pass_name(&mut self, name: &str) {
+        // A tag and a length of one byte stand before it.
+        if let Some(rest) = self.reader.rest().get(name.len().wrapping_add(2)..) {
+            self.reader = Reader::new(rest);
+        }
     }
 
     fn value(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Entered, Fault> {
@@ -657,6 +745,33 @@ impl<'de> Source<'de> for NamedReader<'de> {
             self.charge(ty)?;
         }
         self.enter(parts.value, ty)
+    }
+
+    fn try_element(&mut self, parts: &mut Parts<'de>, ty: Type) -> bool {
+        let is_usual = self.is_direct && matches!(parts.form, Form::Usual | Form::List);
+        let is_over = parts.is_over || matches!(self.reader.rest(), [tag::END, ..]);
+        if !is_usual || is_over || !self.budget.try_charge(ty.size) {
+            return false;
+        }
+        self.budget.begin_element(ty.size);
+        self.note_entry(parts);
+        self.entered = ty.name;
+        true
+    }
+
+    fn try_value(&mut self, parts: &mut Parts<'de>, ty: Type) -> bool {
+        if !self.is_direct || parts.form != Form::Usual {
+            return false;
+        }
+        if parts.members.is_empty() && !matches!(parts.want, Want::Enum) {
+            if !self.budget.try_charge(ty.size) {
+                return false;
+            }
+            self.budget.begin_element(ty.size);
+        }
+        parts.is_in_value = true;
+        self.entered = ty.name;
+        true
     }
 
     fn content(&mut self, parts: &mut Parts<'de>) -> Result<u32, Fault> {

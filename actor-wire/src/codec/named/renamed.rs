@@ -8,7 +8,7 @@ use std::{collections::HashMap, mem::discriminant};
 
 use super::{
     Piece,
-    token::{Token, skip_value, tag, take_end},
+    token::{Token, tag, take_end, take_raw},
 };
 use crate::{codec::postcard::Reader, hash::hash_bytes};
 
@@ -72,9 +72,10 @@ impl<'a> Search<'a, '_> {
     ///
     /// A field is *lost* if it was sent and not read, and *absent* if it was read and not sent.
     fn entries(&mut self, mut read: Reader<'a>, is_unchecked: bool, depth: u32) -> Option<()> {
-        let entries = std::iter::from_fn(|| take(&mut read).zip(take(&mut read)));
+        // A table that grows hashes its keys again, so the entries are counted first.
+        let entries: Vec<_> = std::iter::from_fn(|| take(&mut read).zip(take(&mut read))).collect();
         let mut absent: HashMap<_, _> =
-            entries.enumerate().map(|(index, (key, value))| (key, (index, value))).collect();
+            entries.into_iter().enumerate().map(|(index, (key, value))| (key, (index, value))).collect();
         let mut lost = Vec::new();
         self.sent.byte().ok()?;
         while !take_end(&mut self.sent) {
@@ -151,7 +152,18 @@ fn surplus<'a>([sent, read]: [Tokens<'a>; 2]) -> HashMap<&'a str, isize> {
 fn take<'a>(reader: &mut Reader<'a>) -> Option<Tokens<'a>> {
     let before = reader.rest();
     let mut after = *reader;
-    skip_value(&mut after).ok()?;
+    let mut open = 0_usize;
+    loop {
+        match take_raw(&mut after)?.0 {
+            tag::LIST | tag::TUPLE | tag::MAP => open = open.wrapping_add(1),
+            tag::END => open = open.checked_sub(1)?,
+            tag::SOME => continue,
+            _ => {}
+        }
+        if open == 0 {
+            break;
+        }
+    }
     *reader = after;
     before.get(..before.len().saturating_sub(after.left()))
 }

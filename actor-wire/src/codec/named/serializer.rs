@@ -6,6 +6,7 @@ use serde::{Serialize, ser};
 
 use super::{
     piece::put_length,
+    short,
     token::{Dialect, Token, tag},
 };
 use crate::codec::{
@@ -18,6 +19,9 @@ const BYTE_LIST_FROM: usize = 1024;
 
 /// The room that is made at first. Allocators keep blocks up to this length at hand.
 const CAPACITY: usize = 1024;
+
+/// The room in which a short string is written, with its tag and its length.
+const SHORT_ROOM: usize = 2 + short::LENGTH_MAX;
 
 /// Says why a value cannot be written.
 #[derive(Debug, thiserror::Error)]
@@ -56,6 +60,12 @@ impl Writer {
         Self::appending(Vec::with_capacity(CAPACITY), dialect)
     }
 
+    /// Creates a writer for a value that is expected to take `length` bytes.
+    pub(in crate::codec) fn for_length(length: usize, dialect: Dialect) -> Self {
+        Self::appending(Vec::with_capacity(length.saturating_add(SHORT_ROOM)), dialect)
+    }
+
+    #[inline]
     pub(in crate::codec) fn appending(bytes: Vec<u8>, dialect: Dialect) -> Self {
         let was_asked = Cell::new(false);
         let stack_start = stack::position();
@@ -91,47 +101,71 @@ impl Writer {
         Ok(())
     }
 
+    /// Writes a tag, and a number or a length. The usual case calls nothing, so it saves no registers.
     #[inline]
-    fn varint(&mut self, tag: u8, mut value: u128) -> Written {
-        self.put(tag)?;
-        while value > u128::from(u64::MAX) {
-            self.bytes.push(value as u8 | 0x80);
-            value >>= 7;
+    fn varint(&mut self, tag: u8, value: u64) {
+        if value < 0x80 && self.has_room(2) {
+            self.bytes.extend_from_slice(&[tag, value as u8]);
+        } else {
+            self.long_varint(tag, value);
         }
-        let mut value = value as u64;
+    }
+
+    #[inline(never)]
+    fn long_varint(&mut self, first: u8, mut value: u64) {
+        self.bytes.push(first);
         while value >= 0x80 {
             self.bytes.push(value as u8 | 0x80);
             value >>= 7;
         }
         self.bytes.push(value as u8);
+    }
+
+    /// Acts like [`varint`](Self::varint), for a number that may have more than 64 bits.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn integer(&mut self, tag: u8, mut value: u128) -> Written {
+        let mut pending = tag;
+        while value > u128::from(u64::MAX) {
+            self.bytes.push(pending);
+            pending = value as u8 | 0x80;
+            value >>= 7;
+        }
+        self.varint(pending, value as u64);
         Ok(())
     }
 
-    /// Writes an unsigned integer. An element of a list of bytes is that byte alone, without a tag.
     #[inline]
+    fn has_room(&self, length: usize) -> bool {
+        self.bytes.capacity().wrapping_sub(self.bytes.len()) >= length
+    }
+
+    /// Writes an unsigned integer. An element of a list of bytes is that byte alone, without a tag.
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn unsigned(&mut self, tag: u8, value: u128) -> Written {
-        if self.bytes_from.is_some() {
+        if tag == tag::U8 && self.bytes_from.is_some() {
             self.bytes.push(value as u8);
             return Ok(());
         }
         let is_widened = self.dialect == Dialect::Json && u64::try_from(value).is_ok();
-        self.varint(if is_widened { tag::U64 } else { tag }, value)
+        self.integer(if is_widened { tag::U64 } else { tag }, value)
     }
 
     /// Writes a signed integer. In the dialect of JSON, it is a `u64` if it fits that, or else an `i64` if it fits that.
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn signed(&mut self, mut tag: u8, value: i128) -> Written {
         if self.dialect == Dialect::Json {
             if let Ok(value) = u64::try_from(value) {
-                return self.varint(tag::U64, value.into());
+                return self.integer(tag::U64, value.into());
             }
             if i64::try_from(value).is_ok() {
                 tag = tag::I64;
             }
         }
         let zigzag = ((value << 1) ^ (value >> 127)).cast_unsigned();
-        self.varint(tag, zigzag)
+        self.integer(tag, zigzag)
     }
 
+    #[inline]
     fn string(&mut self, tag: u8, bytes: &[u8]) -> Written {
         // serde_json takes a map with such a key for one of its own types.
         if bytes.starts_with(b"$serde_json") {
@@ -141,14 +175,25 @@ impl Writer {
         Ok(())
     }
 
-    #[inline]
+    /// Writes a tag, a length and the bytes. For a short string this calls nothing, so it saves no registers.
+    #[inline(never)]
     fn append_string(&mut self, tag: u8, bytes: &[u8]) {
-        if bytes.len() < 0x80 {
-            self.bytes.extend_from_slice(&[tag, bytes.len() as u8]);
-        } else {
-            self.bytes.push(tag);
-            put_length(bytes.len(), &mut self.bytes);
+        if bytes.len() > short::LENGTH_MAX || !self.has_room(SHORT_ROOM) {
+            return self.append_any_string(tag, bytes);
         }
+        let end = self.bytes.len().wrapping_add(2).wrapping_add(bytes.len());
+        self.bytes.extend_from_slice(&[0; SHORT_ROOM]);
+        if let Some([first, length, text @ ..]) = self.bytes.last_chunk_mut::<SHORT_ROOM>() {
+            *first = tag;
+            *length = bytes.len() as u8;
+            short::copy(bytes, text);
+        }
+        self.bytes.truncate(end);
+    }
+
+    #[inline(never)]
+    fn append_any_string(&mut self, tag: u8, bytes: &[u8]) {
+        self.varint(tag, bytes.len() as u64);
         self.bytes.extend_from_slice(bytes);
     }
 
@@ -159,35 +204,44 @@ impl Writer {
         self.append_string(tag::TEXT, name.as_bytes());
     }
 
+    /// Inlined, so that the hash is a constant.
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn note_type(&mut self, name: &'static str) {
         self.types = self.types.wrapping_add(hash(name));
     }
 
     /// Goes one level deeper. Fails if the value is nested too deeply, or has used up its share of the stack.
+    #[inline]
     fn enter(&mut self) -> Written {
-        self.depth = self.depth.saturating_add(1);
-        if self.depth > stack::SHALLOW {
-            self.is_unusual = true;
-            let depth_max = stack::depth_allowed();
-            if self.depth > depth_max {
-                return Err(ser::Error::custom(Fault::TooDeep));
-            } else if stack::is_used_up(self.stack_start, depth_max) {
-                return Err(ser::Error::custom(Fault::NoStack));
-            }
+        self.depth = self.depth.wrapping_add(1);
+        if self.depth > stack::SHALLOW { self.enter_deep() } else { Ok(()) }
+    }
+
+    #[cold]
+    fn enter_deep(&mut self) -> Written {
+        self.is_unusual = true;
+        let depth_max = stack::depth_allowed();
+        if self.depth > depth_max {
+            return Err(ser::Error::custom(Fault::TooDeep));
+        } else if stack::is_used_up(self.stack_start, depth_max) {
+            return Err(ser::Error::custom(Fault::NoStack));
         }
         Ok(())
     }
 
+    #[inline]
     fn leave(&mut self) {
         self.depth = self.depth.saturating_sub(1);
     }
 
+    #[inline]
     fn open(&mut self, tag: u8) -> Result<&mut Self, Unwritable> {
         self.enter()?;
         self.bytes.push(tag);
         Ok(self)
     }
 
+    #[inline]
     fn close(&mut self) -> Written {
         self.leave();
         self.bytes.push(tag::END);
@@ -239,6 +293,7 @@ impl Writer {
     }
 
     /// Ends the content of an option, which begins at `start`.
+    #[inline]
     fn end_some(&mut self, start: usize) {
         self.leave();
         // Only content that would be taken for `None` gets a tag before it. JSON has no such tag.
@@ -249,9 +304,14 @@ impl Writer {
     }
 
     /// Ends the key of a map, which begins at `start`. The dialect of JSON replaces a number or a bool with its text.
+    #[inline]
     fn end_key(&mut self, start: usize) -> Written {
-        if self.dialect == Dialect::Json
-            && let Ok(key) = Token::read(&mut Reader::new(self.bytes.get(start..).unwrap_or_default()))
+        if self.dialect == Dialect::Json { self.key_to_text(start) } else { Ok(()) }
+    }
+
+    #[cold]
+    fn key_to_text(&mut self, start: usize) -> Written {
+        if let Ok(key) = Token::read(&mut Reader::new(self.bytes.get(start..).unwrap_or_default()))
             && let Some(text) = key.as_key()
         {
             self.bytes.truncate(start);
@@ -319,6 +379,7 @@ impl ser::Serializer for &mut Writer {
         self.string(tag, value.encode_utf8(&mut [0; 4]).as_bytes())
     }
 
+    #[inline]
     fn serialize_str(self, value: &str) -> Written {
         self.string(tag::TEXT, value.as_bytes())
     }
@@ -348,6 +409,7 @@ impl ser::Serializer for &mut Writer {
         self.put(tag::UNIT)
     }
 
+    #[inline]
     fn serialize_unit_variant(self, name: &'static str, _: u32, variant: &'static str) -> Written {
         self.note_type(name);
         self.name(variant);
@@ -395,6 +457,7 @@ impl ser::Serializer for &mut Writer {
         self.close_collection()
     }
 
+    #[inline]
     fn serialize_map(self, _: Option<usize>) -> Result<Self, Unwritable> {
         self.open(if self.dialect == Dialect::Gateway { tag::ENTRIES } else { tag::MAP })
     }
@@ -408,6 +471,7 @@ impl ser::Serializer for &mut Writer {
         self.open(tag::TUPLE)
     }
 
+    #[inline]
     fn serialize_struct(self, name: &'static str, _: usize) -> Result<Self, Unwritable> {
         self.note_type(name);
         // serde_json's `RawValue`, and its `Number` with the feature `arbitrary_precision`.
@@ -451,6 +515,7 @@ macro_rules! parts {
                 part.serialize(&mut **self)
             }
 
+            #[inline]
             fn end(self) -> Written {
                 (0..$levels).try_for_each(|_| self.close())
             }
@@ -481,6 +546,7 @@ impl ser::SerializeMap for &mut Writer {
         value.serialize(&mut **self)
     }
 
+    #[inline]
     fn end(self) -> Written {
         self.close()
     }

@@ -24,7 +24,7 @@ impl Dialect {
     pub(super) const ALL: [Self; 3] = [Self::Readable, Self::Binary, Self::Json];
 }
 
-pub(super) mod tag {
+pub(in crate::codec) mod tag {
     pub(crate) const UNIT: u8 = 0;
     pub(crate) const NONE: u8 = 1;
     /// Stands only before a value that would be taken for `None` without it.
@@ -101,9 +101,11 @@ impl<'de> Token<'de> {
         fn number<T>(reader: &mut Reader<'_>) -> Result<u128, Fault> {
             if size_of::<T>() > 8 { reader.varint_u128() } else { reader.varint_u64().map(u128::from) }
         }
+        #[cfg_attr(not(debug_assertions), inline(always))]
         fn unsigned<T: TryFrom<u128>>(reader: &mut Reader<'_>) -> Result<T, Fault> {
             T::try_from(number::<T>(reader)?).map_err(|_| too_wide::<T>())
         }
+        #[cfg_attr(not(debug_assertions), inline(always))]
         fn signed<T: TryFrom<i128>>(reader: &mut Reader<'_>) -> Result<T, Fault> {
             let zigzag = number::<T>(reader)?;
             T::try_from(((zigzag >> 1) ^ (zigzag & 1).wrapping_neg()).cast_signed()).map_err(|_| too_wide::<T>())
@@ -198,9 +200,31 @@ pub(super) fn skip_value(reader: &mut Reader<'_>) -> Result<(), Fault> {
     }
 }
 
+/// Takes a token or an end that is known to be valid. Returns its tag and its bytes, without the length of a string.
+#[cfg_attr(not(debug_assertions), inline(always))]
+pub(super) fn take_raw<'de>(reader: &mut Reader<'de>) -> Option<(u8, &'de [u8])> {
+    let (&tag, mut rest) = reader.rest().split_first()?;
+    let length = match tag {
+        tag::CHAR | tag::TEXT | tag::BYTES | tag::BYTE_LIST => {
+            let mut after = Reader::new(rest);
+            let length = after.varint_u64().ok()?;
+            rest = after.rest();
+            usize::try_from(length).ok()?
+        }
+        tag::U8..=tag::I128 => rest.iter().position(|byte| *byte < 0x80)?.wrapping_add(1),
+        tag::F32 => 4,
+        tag::F64 => 8,
+        _ => 0,
+    };
+    let (content, rest) = rest.split_at_checked(length)?;
+    *reader = Reader::new(rest);
+    Some((tag, content))
+}
+
 /// Takes the end of a list, a tuple or a map, if that comes next.
 #[inline]
 pub(super) fn take_end(reader: &mut Reader<'_>) -> bool {
-    let is_end = reader.rest().first() == Some(&tag::END);
-    is_end && reader.byte().is_ok()
+    let [tag::END, rest @ ..] = reader.rest() else { return false };
+    *reader = Reader::new(rest);
+    true
 }

@@ -107,6 +107,23 @@ impl<'a> Budget<'a> {
         Ok(Outer { depth_left, inline_left })
     }
 
+    /// Acts like [`enter`](Self::enter) for a shallow value that needs no reservation. Does nothing for any other.
+    #[inline]
+    pub(in crate::codec) fn try_enter(&mut self, size: usize) -> Option<Outer> {
+        let depth_left = self.depth_left;
+        if depth_left <= self.deep_from {
+            return None;
+        }
+        let inline_left = match self.inline_left.checked_sub(size) {
+            Some(left) => left,
+            None if self.try_charge(size) => self.inline_left,
+            None => return None,
+        };
+        self.depth_left = depth_left.wrapping_sub(1);
+        self.inline_left = size;
+        Some(Outer { depth_left, inline_left })
+    }
+
     /// Checks a level beyond the shallow ones. The first such level notes the position of the stack, and later ones measure it.
     #[cold]
     #[inline(never)]
@@ -145,6 +162,14 @@ impl<'a> Budget<'a> {
             }
             None => self.charge_beyond(bytes),
         }
+    }
+
+    /// Acts like [`charge`](Self::charge) if that needs no reservation. Otherwise does nothing, and returns `false`.
+    #[inline]
+    pub(in crate::codec) fn try_charge(&mut self, bytes: usize) -> bool {
+        let Some(left) = self.heap_left.checked_sub(bytes) else { return false };
+        self.heap_left = left;
+        true
     }
 
     /// Charges `bytes` of heap that need a reservation of shared memory.

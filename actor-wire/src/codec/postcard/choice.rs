@@ -12,7 +12,7 @@ use bytes::Bytes;
 use super::{
     plan::Plan,
     serializer::{Serializer, WrittenKind, is_as_planned},
-    verifier::{Named, Verifier},
+    verifier::{CompactLoss, Named, Verifier},
 };
 use crate::{
     catch_panic,
@@ -66,7 +66,7 @@ pub(super) fn choose(
         let named = catch_panic(|| {
             // The reader would take the mark for the beginning of the next value.
             if !wants_names && Plan::takes_no_bytes(ty) {
-                return check.compact(&[]).map(|()| None);
+                return check.compact(&[]).map(|()| None).map_err(CompactLoss::into_text);
             }
             let may_convert = !comes_back;
             match check.named(may_convert) {

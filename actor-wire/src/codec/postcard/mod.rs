@@ -187,7 +187,7 @@ impl Postcard {
     ) -> Result<(), CodecError> {
         for _ in 0..count {
             let mut slot = None;
-            named::deserialize(&mut slot, input, context, None)?;
+            named::deserialize(&mut slot, input, context)?;
             values.push(slot.ok_or_else(empty_slot)?);
         }
         Ok(())
@@ -317,7 +317,7 @@ fn decode_other(
     // The mark may belong to the next value.
     let takes_no_bytes = || context.written().map_or_else(|| Plan::takes_no_bytes(ty), Schema::takes_no_bytes);
     if context.json().is_some() || is_marked(input) && !takes_no_bytes() {
-        return named::deserialize(slot, input, context, None);
+        return named::deserialize(slot, input, context);
     }
     match context.written() {
         Some(written) => context.scope(|| schema::read(slot, written, input, context.limits(), context.memory())),
@@ -330,7 +330,7 @@ pub(super) fn echo(ty: UserType, mut value: Bytes, context: &DecodeContext) -> R
     let mut writer = Writer::appending(Vec::new(), Dialect::Gateway);
     let mut done = Ok(());
     (ty.with_slot)(&mut |slot| {
-        done = named::deserialize(slot, &mut value, context, None)
+        done = named::deserialize(slot, &mut value, context)
             .and_then(|()| Trial::run(|| slot.write(&mut writer)).map_err(CodecError::new));
     });
     done.map(|()| writer.bytes.into())

@@ -84,7 +84,7 @@ impl<'de> Reader<'de> {
 
     #[inline]
     pub(in crate::codec) fn byte(&mut self) -> Result<u8, Fault> {
-        let (byte, rest) = self.rest.split_first().ok_or(Fault::CutOff)?;
+        let Some((byte, rest)) = self.rest.split_first() else { return Err(Fault::CutOff) };
         self.rest = rest;
         Ok(*byte)
     }
@@ -104,7 +104,7 @@ impl<'de> Reader<'de> {
 
     #[inline]
     pub(in crate::codec) fn array<const LENGTH: usize>(&mut self) -> Result<[u8; LENGTH], Fault> {
-        let (array, rest) = self.rest.split_first_chunk().ok_or(Fault::CutOff)?;
+        let Some((array, rest)) = self.rest.split_first_chunk() else { return Err(Fault::CutOff) };
         self.rest = rest;
         Ok(*array)
     }

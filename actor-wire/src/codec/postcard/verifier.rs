@@ -2,7 +2,12 @@
 
 use bytes::Bytes;
 
-use super::{DecodeLimits, deserializer::deserialize_into, plan::Plan};
+use super::{
+    DecodeLimits,
+    deserializer::{Deserializer, refusal},
+    fault::Fault,
+    plan::Plan,
+};
 use crate::codec::{
     DecodeContext,
     erased::{Slot, Subject, UserType},
@@ -35,6 +40,27 @@ struct Loss {
 impl From<String> for Loss {
     fn from(why: String) -> Self {
         Self { why, converted: None }
+    }
+}
+
+/// Why the compact encoding does not carry a value. That is usual, and rarely reported, so a fault is not yet a text.
+pub(super) enum CompactLoss {
+    Unreadable { fault: Fault, offset: usize },
+    Changed(String),
+}
+
+impl CompactLoss {
+    pub(super) fn into_text(self) -> String {
+        match self {
+            Self::Unreadable { fault, offset } => refusal(&fault, offset).to_string(),
+            Self::Changed(why) => why,
+        }
+    }
+}
+
+impl From<String> for CompactLoss {
+    fn from(why: String) -> Self {
+        Self::Changed(why)
     }
 }
 
@@ -80,15 +106,20 @@ impl<'a> Verifier<'a> {
     }
 
     /// Checks that the type reads exactly the compact bytes that were `written`, and gets an equal value from them.
-    pub(super) fn compact(&self, written: &[u8]) -> Result<(), String> {
-        let mut input = Bytes::from([written, &PADDING].concat());
+    pub(super) fn compact(&self, written: &[u8]) -> Result<(), CompactLoss> {
+        let input = [written, &PADDING].concat();
         self.with_copy(&mut |copy| {
-            deserialize_into(copy, &mut input, &self.context).map_err(|error| error.to_string())?;
-            if input.len() != PADDING.len() {
-                return Err("its `Deserialize` reads less or more than its `Serialize` writes".into());
+            let mut deserializer = Deserializer::new(&input, self.context.limits(), None, copy.ty().size);
+            let read = self.context.scope(|| copy.read_compact(&mut deserializer));
+            let offset = input.len().saturating_sub(deserializer.finish());
+            read.map_err(|fault| CompactLoss::Unreadable { fault, offset })?;
+            if offset != written.len() {
+                return Err(CompactLoss::Changed(
+                    "its `Deserialize` reads less or more than its `Serialize` writes".into(),
+                ));
             }
             let has_names = false;
-            self.compare(copy, has_names)
+            Ok(self.compare(copy, has_names)?)
         })
     }
 
@@ -124,7 +155,7 @@ impl<'a> Verifier<'a> {
         let bytes = marked(*dialect, &form.bytes);
         let mut log = ReadLog::default();
         (self.ty.with_slot)(&mut |copy| {
-            let _ = named::deserialize(copy, &mut bytes.clone(), &self.context, Some(&mut log));
+            let _ = named::read_back(copy, &bytes, &self.context, &mut log);
         });
         if log.lacks_field { Some(Named::of(*dialect, form, bytes, &log)) } else { None }
     }
@@ -144,9 +175,8 @@ impl<'a> Verifier<'a> {
         let mut log = ReadLog::default();
         let mut is_converted = false;
         let verdict = self.with_copy(&mut |copy| {
-            let mut input = bytes.clone();
-            named::deserialize(copy, &mut input, &self.context, Some(&mut log)).map_err(|error| error.to_string())?;
-            if !input.is_empty() {
+            let left = named::read_back(copy, &bytes, &self.context, &mut log).map_err(|error| error.to_string())?;
+            if left > 0 {
                 return Err("its `Deserialize` reads less than its `Serialize` writes".into());
             }
             // The allowances below, for nonces and conversions, would hide this loss.
@@ -166,7 +196,7 @@ impl<'a> Verifier<'a> {
                     && (!self.has_scope() || self.is_like_binary_copy(copy));
             })
         });
-        let named = || Named::of(dialect, form, bytes.clone(), &log);
+        let named = || Named::of(dialect, form, bytes, &log);
         match verdict {
             Ok(()) => Ok(named()),
             Err(why) if is_converted => Err(Loss { why, converted: Some(named()) }),
@@ -182,7 +212,7 @@ impl<'a> Verifier<'a> {
         let mut log = ReadLog::default();
         let mut is_like = true;
         (self.ty.with_slot)(&mut |other| {
-            if named::deserialize(other, &mut bytes.clone(), &self.context, Some(&mut log)).is_ok()
+            if named::read_back(other, &bytes, &self.context, &mut log).is_ok()
                 && let Ok(ours) = write(*dialect, &|writer| copy.write(writer))
                 && let Ok(theirs) = write(*dialect, &|writer| other.write(writer))
             {
@@ -193,7 +223,7 @@ impl<'a> Verifier<'a> {
     }
 
     /// Lets `check` read a copy of the value, and then checks that the copy is the same variant.
-    fn with_copy(&self, check: &mut dyn FnMut(&mut dyn Slot) -> Result<(), String>) -> Result<(), String> {
+    fn with_copy<E: From<String>>(&self, check: &mut dyn FnMut(&mut dyn Slot) -> Result<(), E>) -> Result<(), E> {
         let mut verdict = Ok(());
         let is_same_variant = self.value.is_variant_of_copy(&mut |copy| verdict = check(copy));
         verdict?;
@@ -202,7 +232,7 @@ impl<'a> Verifier<'a> {
             return Ok(());
         }
         let sent = self.forms.iter().find_map(|(_, form)| form.as_ref().ok());
-        Err(other_variant(&sent.map(Writer::describe).unwrap_or_default()))
+        Err(other_variant(&sent.map(Writer::describe).unwrap_or_default()).into())
     }
 
     /// Compares the value with its copy, in each form that it has: one of them may leave something out.
@@ -220,7 +250,8 @@ impl<'a> Verifier<'a> {
                     continue;
                 }
             };
-            let again = write(*dialect, &|writer| copy.write(writer)).map_err(|error| error.to_string())?;
+            let mut again = Writer::for_length(sent.bytes.len(), *dialect);
+            copy.write(&mut again).map_err(|error| error.to_string())?;
             let is_steady = || self.write(*dialect).is_ok_and(|twice| difference(&sent.bytes, &twice.bytes).is_none());
             match difference(&sent.bytes, &again.bytes) {
                 Some(_) if has_names && !is_steady() => {}

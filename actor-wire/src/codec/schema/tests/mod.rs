@@ -2,6 +2,7 @@
 
 mod bridges;
 mod defaults;
+mod direct;
 mod hostile;
 mod methods;
 mod packed;
