@@ -11,6 +11,9 @@ use std::{
 
 use actor_wire::lock;
 
+/// Up to this capacity, comparing all keys takes less time than hashing one.
+const SCANNED_CAPACITY_MAX: usize = 7;
+
 /// Finds values by their keys, and does not keep them alive.
 ///
 /// The entries of dropped values are removed before the table grows, or at once by [`forget`](Self::forget).
@@ -32,7 +35,15 @@ impl<K: Eq + Hash, V> WeakTable<K, V> {
     }
 
     pub(crate) fn get(&self, key: &K) -> Option<Arc<V>> {
-        if self.is_empty() { None } else { lock(&self.values).get(key)?.upgrade() }
+        if self.is_empty() {
+            return None;
+        }
+        let values = lock(&self.values);
+        if values.capacity() > SCANNED_CAPACITY_MAX {
+            return values.get(key)?.upgrade();
+        }
+        let (_, value) = values.iter().find(|(known, _)| *known == key)?;
+        value.upgrade()
     }
 
     pub(crate) fn get_or_add(&self, key: K, make: impl FnOnce() -> V) -> Arc<V> {

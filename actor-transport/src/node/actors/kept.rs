@@ -38,7 +38,7 @@ struct KeptTable {
     names: HashMap<String, Option<ActorId>>,
     /// Instance numbers that stand for whichever actor has a name, in both directions.
     numbers: HashMap<String, u64>,
-    numbered: HashMap<u64, String>,
+    numbered: HashMap<u64, String, BuildHasherDefault<InstanceHasher>>,
     closed: bool,
 }
 
