@@ -11,6 +11,7 @@
 use std::{
     any::{Any, TypeId},
     sync::Arc,
+    task::Waker,
 };
 
 use actor_core::{
@@ -22,7 +23,7 @@ use bytes::Bytes;
 use super::{
     Inner, Node, PeerLink,
     calls::{
-        arguments::NodeDecoder, operation::Handler, passing::Passed, reply::NodeReply, request::Request, send::Replying,
+        arguments::NodeDecoder, operation::Handler, passing::Passed, reply::NodeReply, request::Request, send::Sending,
     },
     forwarder::Locator,
 };
@@ -120,8 +121,8 @@ pub(crate) trait Route: Send + Sync {
     /// Returns what keeps the id known while a reference or a message has it.
     fn hold(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Hold>;
 
-    /// Sends a request at the first poll. Dropping the future cancels it.
-    fn send(&self, inner: &Arc<Inner>, request: Request) -> Replying;
+    /// Sends a request, at the first poll at the latest: see [`Node::send`]. Dropping the result cancels it.
+    fn send(&self, inner: &Arc<Inner>, request: Request, waker: &Waker) -> Sending;
 
     /// Returns what another node needs to make a reference with this id: texts that are separated by zero bytes.
     fn description(&self, id: &ActorId) -> Option<String> {

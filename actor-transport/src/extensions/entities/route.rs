@@ -23,7 +23,7 @@ use crate::node::{
         here::run_here,
         passing::Passed,
         request::Request,
-        send::{Replying, Sending, failed},
+        send::{Sending, failed},
     },
     extension::{Extension, Killing, Route, StopTime},
     forwarder::{Locator, forward_call_with, forward_request},
@@ -49,23 +49,23 @@ impl Route for Entities {
         Some(self.known(id).ok()?)
     }
 
-    fn send(&self, inner: &Arc<Inner>, request: Request) -> Replying {
+    fn send(&self, inner: &Arc<Inner>, request: Request, waker: &Waker) -> Sending {
         let whereabouts = match self.known(&request.target) {
             Ok(whereabouts) => whereabouts,
-            Err(error) => return failed(error),
+            Err(error) => return Sending::Later(failed(error)),
         };
         // Only an `exactly_once` call has a limit on its wait. It uses calendar time, because the machine may sleep
         // meanwhile.
         let is_once = request.header.rare.as_ref().is_some_and(|rare| rare.once.is_some());
         let begun = if is_once { Some(calendar_time()) } else { None };
         let id = whereabouts.id.clone();
-        Box::pin(forward_request(inner.clone(), whereabouts, request, move |node, request| {
+        forward_request(inner, whereabouts, request, waker, move |node, request, waker| {
             let replying = if begun.is_some_and(|begun| calendar_distance(begun, calendar_time()) > ATTEMPT_WAIT_MAX) {
                 let what = format!("the call has waited too long until {id} was found").into();
                 failed(SystemError::Overloaded { what })
             } else if !request.target.is_entity() {
                 // The entity was found on another node, and the target is its id there.
-                return node.send(request, Waker::noop());
+                return node.send(request, waker);
             } else if request.is_one_way {
                 let entity = Self::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
                 run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request)
@@ -76,7 +76,7 @@ impl Route for Entities {
                 failed(moving(&id))
             };
             Sending::Later(replying)
-        }))
+        })
     }
 
     fn description(&self, id: &ActorId) -> Option<String> {
@@ -160,8 +160,10 @@ pub(crate) async fn ask_at_entity<T: Send + 'static>(
 ) -> Result<T, SystemError> {
     let whereabouts = Entities::of(inner).route(id);
     let header = Header::new(timeout);
-    forward_call_with(inner, whereabouts, header, move |to| ask(to.node, Some(to.actor).filter(|id| !id.is_entity())))
-        .await
+    forward_call_with(inner, whereabouts, header, move |to| {
+        ask(Node::clone(&to.node), Some(to.actor).filter(|id| !id.is_entity()))
+    })
+    .await
 }
 
 /// Waits until the messages that this node has sent to an entity so far are in its mailbox.

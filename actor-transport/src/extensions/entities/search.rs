@@ -289,7 +289,7 @@ fn out_of_reach(id: &EntityId) -> SystemError {
 /// Returns the destination of an actor. Its handle of the node is a new one, without a link: a link may keep the entity
 /// known, so the two would keep each other alive.
 fn destination(inner: &Arc<Inner>, actor: ActorId) -> Destination {
-    Destination { actor, node: Node::without_guard(inner.clone()) }
+    Destination { actor, node: Arc::new(Node::without_guard(inner.clone())) }
 }
 
 /// Asks the node of an actor for an entity, once the earlier calls and casts to that actor have been sent.

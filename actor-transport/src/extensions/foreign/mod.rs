@@ -2,7 +2,7 @@
 
 pub(crate) mod table;
 
-use std::{any::TypeId, future::poll_fn, sync::Arc};
+use std::{any::TypeId, future::poll_fn, sync::Arc, task::Waker};
 
 use actor_core::{
     ActorId, ActorRef, AnyLocal, AnyRef, CallSide, CancelToken, DeadLetter, ErrorType, Hold, MethodList, RemoteCall,
@@ -18,7 +18,7 @@ use crate::{
             encoded::Encoded,
             here::await_result,
             request::Request,
-            send::{Reply, Replying},
+            send::{Reply, Sending},
         },
         extension::{BeginCall, Extension, ExtensionMethod, FoundMethod, Route},
     },
@@ -80,10 +80,10 @@ impl Route for ForeignActors {
 
     /// Passes a request to the foreign service. A one-way message runs on a task of its own, and becomes a dead letter
     /// if it fails.
-    fn send(&self, _: &Arc<Inner>, request: Request) -> Replying {
+    fn send(&self, _: &Arc<Inner>, request: Request, _: &Waker) -> Sending {
         let actor = self.find(&request.target);
         let method = request.method;
-        Box::pin(async move {
+        Sending::Later(Box::pin(async move {
             let actor = actor?;
             let begun = now();
             if request.is_one_way {
@@ -99,7 +99,7 @@ impl Route for ForeignActors {
             let elapsed = now().saturating_duration_since(begun);
             statistics.count_and_time(method, CallSide::Caller, elapsed);
             reply.inspect_err(|error| statistics.failed_after(method, CallSide::Caller, ErrorType::of(error), elapsed))
-        })
+        }))
     }
 }
 

@@ -121,7 +121,7 @@ impl Role {
         };
         let (actor, promise) =
             found.map_err(|error| naming_type(error, expected.map_or("", |expected| expected.name)))?;
-        let to = Destination { actor, node };
+        let to = Destination { actor, node: Arc::new(node) };
         let round_trip = now().saturating_duration_since(asked_at);
         Ok(Answer { to, link: link.cloned(), asked_at, round_trip, promise })
     }
@@ -192,10 +192,11 @@ impl Role {
 }
 
 /// Sends a request to the actor that has the name, which may be on this node.
-pub(super) fn send_to_holder(node: Node, request: Request) -> Sending {
+#[inline]
+pub(super) fn send_to_holder(node: &Node, request: Request, waker: &Waker) -> Sending {
     if !IN_PAGE && request.target.node() == node.id() {
         Sending::Later(run_here(&node.inner, node.inner.local(&request.target), request))
     } else {
-        node.send(request, Waker::noop())
+        node.send(request, waker)
     }
 }

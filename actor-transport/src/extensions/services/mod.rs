@@ -9,7 +9,7 @@ mod replicas;
 mod role;
 mod search;
 
-use std::{any::TypeId, sync::Arc, time::Duration};
+use std::{any::TypeId, sync::Arc, task::Waker, time::Duration};
 
 use actor_core::{ActorId, AnyLocal, BoxFuture, EntityNames, Hold, NameTable, SystemError};
 use actor_wire::runtime::sleep;
@@ -29,7 +29,7 @@ use crate::{
             passing::Passed,
             reply::NodeReply,
             request::Request,
-            send::{Replying, failed},
+            send::{Sending, failed},
         },
         extension::{Extension, Route, ShutdownStep},
         forwarder::{Locator, forward_request},
@@ -174,13 +174,11 @@ impl Route for Services {
         Some(self.get_or_add(*id, || Role::new(inner, *id, addresses, name, None)).into_hold())
     }
 
-    fn send(&self, inner: &Arc<Inner>, request: Request) -> Replying {
+    fn send(&self, inner: &Arc<Inner>, request: Request, waker: &Waker) -> Sending {
         match self.known(&request.target) {
-            Ok(SharedRole::Service(service)) => {
-                Box::pin(forward_request(inner.clone(), service, request, send_to_holder))
-            }
-            Ok(SharedRole::Replicas(replicas)) => Box::pin(replicas::send(replicas, request)),
-            Err(error) => failed(error),
+            Ok(SharedRole::Service(service)) => forward_request(inner, service, request, waker, send_to_holder),
+            Ok(SharedRole::Replicas(replicas)) => Sending::Later(replicas::send(replicas, request)),
+            Err(error) => Sending::Later(failed(error)),
         }
     }
 

@@ -32,19 +32,11 @@ impl Request {
     }
 
     /// Returns a request that can be sent several times.
+    #[inline]
     pub(crate) fn keep(self) -> Request<KeptArguments> {
         let Self { target, method, types, header, arguments, is_one_way, .. } = self;
-        let mut actors = Vec::new();
-        let mut streams = Vec::new();
-        for passed in arguments.references.unwrap_or_default() {
-            match passed {
-                Passed::Actor { id, keep } => actors.push((id, keep)),
-                Passed::Departing(_) => streams.push(passed),
-                // The other notes matter only while a message is encoded or decoded.
-                _ => {}
-            }
-        }
-        let arguments = KeptArguments { body: arguments.body.keep(), actors, streams: Mutex::new(streams) };
+        let references = arguments.references.map(KeptReferences::new);
+        let arguments = KeptArguments { body: arguments.body.keep(), references };
         Request { target, method, types, header, arguments, is_one_way, is_new: false, is_attempt: true }
     }
 }
@@ -52,24 +44,52 @@ impl Request {
 /// Encoded arguments that can be copied.
 pub(crate) struct KeptArguments {
     pub(crate) body: KeptMessage,
-    actors: Vec<(ActorId, Option<KeepAlive<Node>>)>,
-    streams: Mutex<Vec<Passed>>,
+    /// Most requests have none, and so need no lock.
+    references: Option<Box<KeptReferences>>,
 }
 
 impl Request<KeptArguments> {
     /// Returns a copy for one attempt. The first one takes the streams, so a request with streams cannot be repeated.
+    #[inline]
     pub(crate) fn copy_for(&self, target: ActorId) -> Request {
         let Self { method, types, is_one_way, is_new, is_attempt, .. } = *self;
-        let KeptArguments { body, actors, streams } = &self.arguments;
-        let mut references: Vec<_> =
-            actors.iter().map(|(id, keep)| Passed::Actor { id: *id, keep: keep.clone() }).collect();
-        references.append(&mut lock(streams));
-        let references = if references.is_empty() { None } else { Some(references) };
+        let KeptArguments { body, references } = &self.arguments;
+        let references = references.as_deref().and_then(KeptReferences::copy);
         let arguments = NodeEncoder { body: body.copy(), references, failed: None };
         Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new, is_attempt }
     }
 
     pub(crate) fn has_streams(&self) -> bool {
-        !lock(&self.arguments.streams).is_empty()
+        self.arguments.references.as_ref().is_some_and(|references| !lock(&references.streams).is_empty())
+    }
+}
+
+/// The actors and streams among kept arguments.
+struct KeptReferences {
+    actors: Vec<(ActorId, Option<KeepAlive<Node>>)>,
+    streams: Mutex<Vec<Passed>>,
+}
+
+impl KeptReferences {
+    fn new(references: Vec<Passed>) -> Box<Self> {
+        let mut actors = Vec::new();
+        let mut streams = Vec::new();
+        for passed in references {
+            match passed {
+                Passed::Actor { id, keep } => actors.push((id, keep)),
+                Passed::Departing(_) => streams.push(passed),
+                // The other notes matter only while a message is encoded or decoded.
+                _ => {}
+            }
+        }
+        Box::new(Self { actors, streams: Mutex::new(streams) })
+    }
+
+    /// Copies the actors, and takes the streams.
+    fn copy(&self) -> Option<Vec<Passed>> {
+        let mut references: Vec<_> =
+            self.actors.iter().map(|(id, keep)| Passed::Actor { id: *id, keep: keep.clone() }).collect();
+        references.append(&mut lock(&self.streams));
+        if references.is_empty() { None } else { Some(references) }
     }
 }

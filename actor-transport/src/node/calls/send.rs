@@ -24,6 +24,7 @@ use super::{
 use crate::{
     node::{
         Inner, Node, PeerLink,
+        forwarder::Forwarded,
         runtimes::before,
         streams::remote::{end_with_call, is_stream_list},
     },
@@ -33,7 +34,7 @@ use crate::{
 impl Node {
     /// Sends a request. The result has to be polled at once, so that requests keep their order.
     ///
-    /// A caller that passes its `waker` can leave out that poll for a [`Sending::Call`].
+    /// A caller that passes its `waker` can leave out that poll if the result [has it](Sending::has_waker).
     #[inline(always)]
     pub(crate) fn send(&self, mut request: Request, waker: &Waker) -> Sending {
         let inner = &self.inner;
@@ -42,7 +43,7 @@ impl Node {
             if let Some(route) = inner.extensions.route(&target) {
                 // The node on which the method will run is not known yet.
                 inner.statistics.flow(request.method, None);
-                return Sending::Later(route.send(inner, request));
+                return route.send(inner, request, waker);
             } else if target.node() == inner.id {
                 return Sending::Later(failed(not_here(inner, &request)));
             }
@@ -150,6 +151,8 @@ pub(crate) enum Sending {
         call: SentCall,
     },
     Cast(PendingCast),
+    /// The request is in the queue of a forwarder.
+    Forwarded(Forwarded),
     /// The request does not go straight into a link.
     Later(Replying),
 }
@@ -198,13 +201,22 @@ pub(crate) fn failed(error: SystemError) -> Replying {
 }
 
 impl Sending {
+    /// Returns `true` if the waker that the request was sent with will be woken, even without a first poll.
+    pub(crate) fn has_waker(&self) -> bool {
+        match self {
+            Self::Call { .. } => true,
+            Self::Forwarded(forwarded) => forwarded.has_waker(),
+            Self::Cast(_) | Self::Later(_) => false,
+        }
+    }
+
     /// Takes the request back if it waits for room on its connection, and returns `true` then.
     /// A service's forwarder does this when its actor is lost, so that the request can go to the next one.
     pub(crate) fn withdraw(&mut self) -> bool {
         match self {
             Self::Call { pending, .. } => pending.withdraw(),
             Self::Cast(pending) => pending.withdraw(),
-            Self::Later(_) => false,
+            Self::Forwarded(_) | Self::Later(_) => false,
         }
     }
 }
@@ -225,6 +237,7 @@ impl Future for Sending {
                 Poll::Ready(Ok(Reply::OfPeer { link, body, structure: pending.structure, elapsed }))
             }
             Self::Cast(pending) => Pin::new(pending).poll(cx).map_ok(|()| Reply::None),
+            Self::Forwarded(forwarded) => Pin::new(forwarded).poll(cx),
             Self::Later(replying) => replying.as_mut().poll(cx),
         }
     }
@@ -271,7 +284,7 @@ impl AwaitedResult<Node> for TypedReply<'_> {
     }
 
     fn has_waker(&self) -> bool {
-        matches!(self.sending, Sending::Call { .. })
+        self.sending.has_waker()
     }
 }
 

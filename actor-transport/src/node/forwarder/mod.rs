@@ -13,27 +13,31 @@
 //! look-up is refused, the forwarder takes back the requests that have not left. It then waits until the former server
 //! has run the rest.
 
+mod forwarded;
 pub(crate) mod promise;
 mod queue;
 mod search;
 
 use std::{
     sync::{Arc, Mutex, MutexGuard},
+    task::Waker,
     time::Duration,
 };
 
-use actor_core::{ActorId, BoxFuture, CallSide, Header, Outcome, SystemError};
+use actor_core::{ActorId, BoxFuture, CallSide, Header, MethodInfo, Outcome, SystemError};
 use actor_wire::lock;
 use tokio::sync::Notify;
 
-use self::queue::{Queue, Queued, forward};
+pub(crate) use self::forwarded::Forwarded;
+use self::queue::{Queue, Queued};
 use super::{
     Inner, Node,
     calls::{
         request::{KeptArguments, Request},
-        send::{Reply, Sending, count_failed_call},
+        send::{Reply, Sending, count_failed_call, failed},
     },
 };
+use crate::Limits;
 
 /// For how long the result of a look-up is used for requests whose refusal this node would not learn of.
 ///
@@ -99,8 +103,8 @@ impl RequestKind {
 #[derive(Clone)]
 pub(crate) struct Destination {
     pub(crate) actor: ActorId,
-    /// A handle that may remember the link.
-    pub(crate) node: Node,
+    /// A handle that may remember the link. It is shared, because a clone of it changes several counters.
+    pub(crate) node: Arc<Node>,
 }
 
 /// The requests of this node for the references with one id.
@@ -144,45 +148,69 @@ impl Forwarder {
             }
         }
     }
+
+    /// Counts the result of a request, unless it is a call that goes on as a local one.
+    fn count(&self, inner: &Inner, request: &Queued, result: Result<&Reply, &SystemError>) {
+        let Some(method) = request.method else { return };
+        let is_unexecuted = result.is_err_and(|error| error.outcome() == Outcome::NotExecuted);
+        if is_unexecuted && self.actor() == Some(self.id) {
+            return;
+        }
+        count_result(inner, method, request.kind, &request.header, result);
+    }
 }
 
 /// Forwards a call or a message. `send` gets a copy of it for each attempt. The statistics count a call once.
-pub(crate) async fn forward_request(
-    inner: Arc<Inner>,
+pub(crate) fn forward_request(
+    inner: &Arc<Inner>,
     locator: Arc<dyn Locator>,
     request: Request,
-    send: impl Fn(Node, Request) -> Sending + Send + Sync + 'static,
-) -> Result<Reply, SystemError> {
-    let Request { method, is_one_way, .. } = request;
-    let header = request.header.times();
-    let result = make_attempts(&inner, &locator, request, send).await;
-    let forwarder = locator.forwarder();
-    match &result {
-        // The call goes on as a local one.
-        Err(error) if error.outcome() == Outcome::NotExecuted && forwarder.actor() == Some(forwarder.id) => {}
-        Err(error) if !is_one_way => count_failed_call(&inner, method, &header, error),
+    waker: &Waker,
+    send: impl Fn(&Node, Request, &Waker) -> Sending + Send + Sync + 'static,
+) -> Sending {
+    let method = request.method;
+    let checked = request.arguments.check(method.name());
+    let request = request.keep();
+    let queued = Queued {
+        kind: RequestKind::of(&request),
+        method: Some(method),
+        header: request.header.times(),
+        bytes: request.arguments.body.length() as u64,
+        has_streams: request.has_streams(),
+        send: Box::new(move |to, waker| send(&to.node, request.copy_for(to.actor), waker)),
+    };
+    match checked {
+        Ok(()) => Forwarded::begin(inner, locator, queued, waker),
+        Err(error) => refuse(inner, locator.forwarder(), &queued, error),
+    }
+}
+
+/// Fails a request that has not entered the queue.
+#[cold]
+fn refuse(inner: &Inner, forwarder: &Forwarder, request: &Queued, error: SystemError) -> Sending {
+    forwarder.count(inner, request, Err(&error));
+    Sending::Later(failed(error))
+}
+
+/// Adds the result of a request's last attempt to the statistics.
+pub(crate) fn count_result(
+    inner: &Inner,
+    method: &'static MethodInfo,
+    kind: RequestKind,
+    header: &Header,
+    result: Result<&Reply, &SystemError>,
+) {
+    match result {
+        Err(error) if kind != RequestKind::Message => count_failed_call(inner, method, header, error),
         // The reply of a peer was counted when it arrived.
         Ok(Reply::OfThisNode { elapsed, .. }) => inner.statistics.count_and_time(method, CallSide::Caller, *elapsed),
         _ => {}
     }
-    result
 }
 
-/// Passes a request to the queue in a form that can be sent again, and waits for the result of its last attempt.
-async fn make_attempts(
-    inner: &Arc<Inner>,
-    locator: &Arc<dyn Locator>,
-    request: Request,
-    send: impl Fn(Node, Request) -> Sending + Send + Sync + 'static,
-) -> Result<Reply, SystemError> {
-    request.arguments.check(request.method.name())?;
-    let request = request.keep();
-    let header = request.header.times();
-    let has_streams = request.has_streams();
-    let kind = RequestKind::of(&request);
-    let bytes = request.arguments.body.length() as u64;
-    let send = Box::new(move |to: Destination| send(to.node, request.copy_for(to.actor)));
-    forward(inner, locator, Queued { kind, header, bytes, has_streams, send }).await
+/// Returns `true` if a request may wait for its actor beside `others`. `bytes` is the length of the arguments of all.
+pub(crate) fn may_wait(limits: &Limits, others: usize, bytes: u64) -> bool {
+    others == 0 || (others < limits.calls_waiting_max && bytes <= limits.calls_waiting_bytes_max)
 }
 
 /// Has `ask` make a call of its own to the actor, in order with the other requests. Repeats that if the actor has moved.
@@ -193,7 +221,7 @@ pub(crate) async fn forward_call_with<T: Send + 'static>(
     header: Header,
     ask: impl Fn(Destination) -> BoxFuture<'static, Result<T, SystemError>> + Send + Sync + 'static,
 ) -> Result<T, SystemError> {
-    forward_other(inner, &locator, RequestKind::Call, header, ask).await
+    forward_other(inner, locator, RequestKind::Call, header, ask).await
 }
 
 /// Calls `signal` with the actor, in order with the calls, and returns its result. Waits as long as a call would.
@@ -205,20 +233,20 @@ pub(crate) fn forward_signal<T: Send + 'static>(
     let inner = inner.clone();
     let header = Header::new(inner.settings.call_timeout);
     let send = move |to: Destination| Box::pin(std::future::ready(Ok(signal(&to.node, to.actor)))) as _;
-    Box::pin(async move { forward_other(&inner, &locator, RequestKind::Signal, header, send).await })
+    Box::pin(async move { forward_other(&inner, locator, RequestKind::Signal, header, send).await })
 }
 
 /// Forwards something whose result is no reply. The result waits in a place of its own, so the queue is compiled once.
 async fn forward_other<T: Send + 'static>(
     inner: &Arc<Inner>,
-    locator: &Arc<dyn Locator>,
+    locator: Arc<dyn Locator>,
     kind: RequestKind,
     header: Header,
     send: impl Fn(Destination) -> BoxFuture<'static, Result<T, SystemError>> + Send + Sync + 'static,
 ) -> Result<T, SystemError> {
     let result = Arc::new(Mutex::new(None));
     let place = result.clone();
-    let send = Box::new(move |to| {
+    let send = Box::new(move |to, _: &Waker| {
         let sending = send(to);
         let place = place.clone();
         Sending::Later(Box::pin(async move {
@@ -227,6 +255,7 @@ async fn forward_other<T: Send + 'static>(
             Ok(Reply::None)
         }))
     });
-    forward(inner, locator, Queued { kind, header, bytes: 0, has_streams: false, send }).await?;
+    let queued = Queued { kind, method: None, header, bytes: 0, has_streams: false, send };
+    Forwarded::begin(inner, locator, queued, Waker::noop()).await?;
     lock(&result).take().ok_or(SystemError::Cancelled)
 }

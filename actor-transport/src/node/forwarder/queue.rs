@@ -7,7 +7,6 @@
 
 use std::{
     collections::BTreeMap,
-    future::poll_fn,
     mem,
     pin::Pin,
     sync::{Arc, Mutex},
@@ -15,12 +14,12 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, Header, Outcome, Pauses, SystemError};
-use actor_wire::{Instant, after, later, lock, now, now_or_never};
+use actor_core::{ActorId, Header, MethodInfo, Outcome, Pauses, SystemError};
+use actor_wire::{Instant, later, lock, now, now_or_never};
 
-use super::{Destination, Forwarder, Locator, RENEWAL_TIME, RequestKind, search::Search};
+use super::{Destination, Forwarder, Locator, RENEWAL_TIME, RequestKind, may_wait};
 use crate::node::{
-    Inner, NodeStage,
+    Inner,
     calls::send::{Reply, Sending},
 };
 
@@ -60,12 +59,17 @@ pub(crate) struct Queue {
 /// What the queue knows of a request: how to send it, and until when.
 pub(super) struct Queued {
     pub(super) kind: RequestKind,
+    /// The method for which the statistics count the result, if they do.
+    pub(super) method: Option<&'static MethodInfo>,
     pub(super) header: Header,
     pub(super) bytes: u64,
     /// Streams can be sent only once.
     pub(super) has_streams: bool,
-    pub(super) send: Box<dyn Fn(Destination) -> Sending + Send + Sync>,
+    pub(super) send: SendAttempt,
 }
+
+/// Sends a request once. The waker is that of its caller.
+type SendAttempt = Box<dyn Fn(Destination, &Waker) -> Sending + Send + Sync>;
 
 /// A request with its place in the queue, and its progress.
 pub(super) struct Entry {
@@ -73,13 +77,13 @@ pub(super) struct Entry {
     pub(super) request: Queued,
     /// When the call was made. `None` unless this node has had a user at a server.
     pub(super) made_at: Option<Instant>,
-    state: Mutex<EntryState>,
+    pub(super) state: Mutex<EntryState>,
 }
 
 pub(super) struct EntryState {
     pub(super) stage: Stage,
     /// Wakes the caller.
-    waker: Waker,
+    pub(super) waker: Waker,
 }
 
 pub(super) enum Stage {
@@ -89,127 +93,23 @@ pub(super) enum Stage {
     Ended(Option<Result<Reply, SystemError>>),
 }
 
-/// Sends a request after the earlier ones. Repeats that until its deadline, as long as it is known not to have run.
-pub(super) async fn forward(
-    inner: &Arc<Inner>,
-    locator: &Arc<dyn Locator>,
-    mut request: Queued,
-) -> Result<Reply, SystemError> {
-    /// Withdraws or cancels a request that has not ended.
-    struct Withdraw<'a>(&'a Forwarder, Arc<Entry>);
-    impl Drop for Withdraw<'_> {
-        fn drop(&mut self) {
-            self.1.end(self.0, &mut lock(&self.1.state), None);
-        }
-    }
-
-    // A message without a deadline must not wait forever for an actor that is nowhere.
-    if request.header.deadline.is_none() {
-        request.header.timeout = inner.settings.call_timeout;
-    }
-    let Withdraw(forwarder, entry) = &Withdraw(locator.forwarder(), Entry::begin(inner, locator, request)?);
-    let header = &entry.request.header;
-    let mut expiry = None;
-    poll_fn(|cx| {
-        let mut may_extend = header.deadline.is_none();
-        loop {
-            let mut state = lock(&entry.state);
-            state.waker.clone_from(cx.waker());
-            entry.check(forwarder, &mut state);
-            match &mut state.stage {
-                Stage::Ended(result) => return Poll::Ready(result.take().unwrap_or(Err(SystemError::Cancelled))),
-                Stage::InFlight(..) => {
-                    expiry = None;
-                    return Poll::Pending;
-                }
-                Stage::Waiting => {}
-            }
-            let end = || inner.runtimes.sleep_until(header.deadline.unwrap_or_else(|| after(header.timeout)));
-            if expiry.get_or_insert_with(end).as_mut().poll(cx).is_pending() {
-                drop(state);
-                Search::start(inner, locator);
-                return Poll::Pending;
-            }
-            let extension =
-                if may_extend { forwarder.queue().extension(inner, &**locator, header.timeout) } else { None };
-            // Once in each poll, because the timers of a runtime that has ended complete at once.
-            may_extend = false;
-            match extension {
-                Some(end) => expiry = Some(inner.runtimes.sleep_until(end)),
-                None => entry.expire(inner, forwarder, &mut state),
-            }
-        }
-    })
-    .await
-}
-
 impl Entry {
-    /// Sends a request at once, or lets it wait.
-    fn begin(inner: &Arc<Inner>, locator: &Arc<dyn Locator>, request: Queued) -> Result<Arc<Self>, SystemError> {
-        if inner.stage() == NodeStage::Closed {
-            return Err(SystemError::ShuttingDown);
-        }
-        let forwarder = locator.forwarder();
-        let state = Mutex::new(EntryState { stage: Stage::Waiting, waker: Waker::noop().clone() });
-        let number = forwarder.queue().next_number();
-        let made_at = inner.connector.own_users.made_at(&request.header);
-        let entry = Arc::new(Self { number, request, made_at, state });
-        let mut state = lock(&entry.state);
-        let mut queue = forwarder.queue();
-        if entry.request.kind != RequestKind::Call {
-            queue.has_unrepeatable = true;
-        }
-        let known = locator.known(inner, entry.request.kind);
-        let Some((to, time_left)) = known.filter(|(to, left)| !left.is_zero() && queue.is_open_to(to.actor)) else {
-            let limits = &inner.limits;
-            let count = queue.waiting.len();
-            let is_too_long = queue.waiting_bytes + entry.request.bytes > limits.calls_waiting_bytes_max;
-            if count > 0 && (count >= limits.calls_waiting_max || is_too_long) {
-                let what = format!(
-                    "too many calls wait until {} is found \
-                     (see `Limits::calls_waiting_max` and `calls_waiting_bytes_max`)",
-                    locator.name()
-                )
-                .into();
-                return Err(SystemError::Overloaded { what });
-            }
-            queue.wait(&entry);
-            drop((state, queue));
-            return Ok(entry);
-        };
-        // A connection limits what waits for it. A mailbox does not.
-        if to.actor.node() == inner.id
-            && entry.request.kind == RequestKind::Message
-            && queue.in_flight.len() >= inner.limits.calls_waiting_max
-        {
-            let what = format!(
-                "too many messages wait for {}, which does not keep up (see `Limits::calls_waiting_max`)",
-                locator.name()
-            )
-            .into();
-            return Err(SystemError::Overloaded { what });
-        }
-        if time_left < RENEWAL_TIME && !queue.is_searching {
-            queue.is_outdated = true;
-        }
-        queue.actor = Some(to.actor);
-        queue.is_lost = false;
-        queue.depart(forwarder, &entry);
-        let is_outdated = queue.is_outdated;
-        drop(queue);
-        let needs_search = entry.send(forwarder, to, &mut state) || is_outdated;
-        drop(state);
-        if needs_search {
-            Search::start(inner, locator);
-        }
-        Ok(entry)
+    #[inline]
+    pub(super) fn new(number: u64, request: Queued, made_at: Option<Instant>, waker: Waker) -> Arc<Self> {
+        let state = Mutex::new(EntryState { stage: Stage::Waiting, waker });
+        Arc::new(Self { number, request, made_at, state })
     }
 
     /// Sends a request that has [departed](Queue::depart). Returns `true` if a search has to be started: it confirms a
     /// message, and asks again for as long as one waits for room.
     pub(super) fn send(self: &Arc<Self>, forwarder: &Forwarder, to: Destination, state: &mut EntryState) -> bool {
         let actor = to.actor;
-        let mut sending = (self.request.send)(to);
+        let mut sending = (self.request.send)(to, &state.waker);
+        // A call that is in a link needs no poll until its caller is woken.
+        if sending.has_waker() {
+            state.stage = Stage::InFlight(actor, sending);
+            return false;
+        }
         let mut is_unconfirmed = false;
         let is_message = self.request.kind == RequestKind::Message && actor != forwarder.id;
         if forwarder.confirms_messages && is_message {
@@ -269,7 +169,7 @@ impl Entry {
     ) -> bool {
         let Stage::InFlight(_, sending) = &mut state.stage else { return true };
         if !sending.withdraw() {
-            return !matches!(sending, Sending::Later(_));
+            return !matches!(sending, Sending::Forwarded(_) | Sending::Later(_));
         }
         if self.request.has_streams {
             let is_unexecuted = error.outcome() == Outcome::NotExecuted;
@@ -283,6 +183,12 @@ impl Entry {
         true
     }
 
+    /// Returns the time that the request may wait. One without a deadline must not wait forever for an actor that is nowhere.
+    pub(super) fn timeout(&self, inner: &Inner) -> Duration {
+        let header = &self.request.header;
+        if header.deadline.is_some() { header.timeout } else { inner.settings.call_timeout }
+    }
+
     pub(super) fn is_overdue(&self) -> bool {
         self.request.header.deadline.is_some_and(|deadline| deadline <= now())
     }
@@ -290,7 +196,7 @@ impl Entry {
     /// Ends a request that has waited for too long.
     pub(super) fn expire(&self, inner: &Inner, forwarder: &Forwarder, state: &mut EntryState) {
         let cause = forwarder.queue().cause.clone();
-        let after = self.request.header.timeout;
+        let after = self.timeout(inner);
         let error = cause.unwrap_or(SystemError::Deadline { after, outcome: Outcome::NotExecuted });
         self.end(forwarder, state, Some(inner.unless_runtime_has_ended(error)));
     }
@@ -314,6 +220,50 @@ impl Entry {
 }
 
 impl Queue {
+    /// Returns where a new request goes at once, or `None` if it has to wait.
+    ///
+    /// # Errors
+    /// Fails with `Overloaded` if too many requests wait.
+    #[inline]
+    pub(super) fn admit(
+        &mut self,
+        inner: &Arc<Inner>,
+        locator: &dyn Locator,
+        request: &Queued,
+    ) -> Result<Option<Destination>, SystemError> {
+        if request.kind != RequestKind::Call {
+            self.has_unrepeatable = true;
+        }
+        let known = locator.known(inner, request.kind);
+        let Some((to, time_left)) = known.filter(|(to, left)| !left.is_zero() && self.is_open_to(to.actor)) else {
+            if may_wait(&inner.limits, self.waiting.len(), self.waiting_bytes + request.bytes) {
+                return Ok(None);
+            }
+            let what = format!(
+                "too many calls wait until {} is found (see `Limits::calls_waiting_max` and `calls_waiting_bytes_max`)",
+                locator.name()
+            );
+            return Err(SystemError::Overloaded { what: what.into() });
+        };
+        // A connection limits what waits for it. A mailbox does not.
+        if to.actor.node() == inner.id
+            && request.kind == RequestKind::Message
+            && self.in_flight.len() >= inner.limits.calls_waiting_max
+        {
+            let what = format!(
+                "too many messages wait for {}, which does not keep up (see `Limits::calls_waiting_max`)",
+                locator.name()
+            );
+            return Err(SystemError::Overloaded { what: what.into() });
+        }
+        if time_left < RENEWAL_TIME && !self.is_searching {
+            self.is_outdated = true;
+        }
+        self.actor = Some(to.actor);
+        self.is_lost = false;
+        Ok(Some(to))
+    }
+
     pub(crate) fn has_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
@@ -337,7 +287,7 @@ impl Queue {
 
     /// Returns until when a message without a deadline goes on waiting, after it has waited for `time`. It does so if the
     /// actor is there, and its node is only slow to answer, or busy with earlier messages.
-    fn extension(&self, inner: &Arc<Inner>, locator: &dyn Locator, time: Duration) -> Option<Instant> {
+    pub(super) fn extension(&self, inner: &Arc<Inner>, locator: &dyn Locator, time: Duration) -> Option<Instant> {
         let is_there = !self.is_lost && self.actor.is_some() && locator.known(inner, RequestKind::Call).is_some();
         let is_busy = is_there || self.is_sending || self.unconfirmed.is_some();
         let reached_at = if is_busy { now() } else { self.reached_at? };
@@ -367,19 +317,18 @@ impl Queue {
         self.unconfirmed.is_none_or(|(messaged, _)| messaged.node() == actor.node())
     }
 
-    fn next_number(&mut self) -> u64 {
+    pub(super) fn next_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
     }
 
-    fn wait(&mut self, entry: &Arc<Entry>) {
+    pub(super) fn wait(&mut self, entry: &Arc<Entry>) {
         self.waiting_bytes += entry.request.bytes;
         self.waiting.insert(entry.number, entry.clone());
     }
 
-    /// Counts a request as in flight.
-    pub(super) fn depart(&mut self, forwarder: &Forwarder, entry: &Arc<Entry>) {
-        self.remove(forwarder, entry);
+    /// Counts a request as in flight. It must not be among the waiting ones.
+    pub(super) fn depart(&mut self, entry: &Arc<Entry>) {
         if entry.request.kind == RequestKind::Message {
             self.latest_message = Some(entry.number);
         }
@@ -387,11 +336,13 @@ impl Queue {
     }
 
     /// Takes a request out of the queue. Wakes the search if it may be waiting for the last request in flight.
-    fn remove(&mut self, forwarder: &Forwarder, entry: &Entry) {
-        if self.waiting.remove(&entry.number).is_some() {
+    pub(super) fn remove(&mut self, forwarder: &Forwarder, entry: &Entry) {
+        if self.in_flight.remove(&entry.number).is_some() {
+            if self.is_sending && self.in_flight.is_empty() {
+                forwarder.changed.notify_waiters();
+            }
+        } else if self.waiting.remove(&entry.number).is_some() {
             self.waiting_bytes -= entry.request.bytes;
-        } else if self.in_flight.remove(&entry.number).is_some() && self.is_sending && self.in_flight.is_empty() {
-            forwarder.changed.notify_waiters();
         }
     }
 }

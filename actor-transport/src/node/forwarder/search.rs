@@ -135,7 +135,10 @@ impl Search {
                 Stage::Waiting if entry.is_overdue() => entry.expire(&self.inner, forwarder, state),
                 Stage::Waiting => match self.inner.connector.own_users.check(to.actor.node(), entry.made_at) {
                     Ok(()) => {
-                        forwarder.queue().depart(forwarder, &entry);
+                        let mut queue = forwarder.queue();
+                        queue.remove(forwarder, &entry);
+                        queue.depart(&entry);
+                        drop(queue);
                         entry.send(forwarder, to.clone(), state);
                     }
                     Err(error) => entry.end(forwarder, state, Some(error)),

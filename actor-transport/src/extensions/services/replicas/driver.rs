@@ -25,7 +25,7 @@ use crate::{
     extensions::services::{look_up::Pace, role::Role},
     node::{
         connect::known_addresses::Endpoint,
-        forwarder::{RENEWAL_TIME, RequestKind},
+        forwarder::{RENEWAL_TIME, RequestKind, may_wait},
     },
     waiting::wait_for,
 };
@@ -62,14 +62,24 @@ impl Replicas {
         lock(&self.fleet)
     }
 
-    /// Counts a new request until the result is dropped.
-    pub(super) fn count(self: &Arc<Self>, kind: RequestKind) -> impl Sized {
-        self.change(|fleet| fleet.begin_request(&self.role, kind));
-        OnDrop(move || {
-            if kind == RequestKind::Message {
-                self.fleet().unsent_messages -= 1;
-            }
-        })
+    /// Counts a new request until [`end_request`](Self::end_request), and chooses its first server.
+    pub(super) fn begin_request(self: &Arc<Self>, wanted: &Wanted<'_>) -> Option<Choice> {
+        let mut fleet = self.fleet();
+        fleet.begin_request(&self.role, wanted.kind);
+        // The first request after a pause reviews the directory, and the choice has to know the result.
+        let has_changed = fleet.update_servers(&self.role);
+        let choice = fleet.choose(&self.role, wanted);
+        self.follow_up(fleet);
+        if has_changed {
+            self.changed.notify_waiters();
+        }
+        choice
+    }
+
+    pub(super) fn end_request(&self, kind: RequestKind) {
+        if kind == RequestKind::Message {
+            self.fleet().unsent_messages -= 1;
+        }
     }
 
     pub(super) fn choose(self: &Arc<Self>, wanted: &Wanted<'_>) -> Option<Choice> {
@@ -135,8 +145,7 @@ impl Replicas {
     fn count_waiting(&self, bytes: u64) -> Result<impl Sized, SystemError> {
         let limits = &self.role.inner.limits;
         let mut fleet = self.fleet();
-        let is_too_long = fleet.waiting_bytes + bytes > limits.calls_waiting_bytes_max;
-        if fleet.waiting > 0 && (fleet.waiting >= limits.calls_waiting_max || is_too_long) {
+        if !may_wait(limits, fleet.waiting, fleet.waiting_bytes + bytes) {
             let what = format!(
                 "too many calls wait for a replica of `{}` (see `Limits::calls_waiting_max` and `calls_waiting_bytes_max`)",
                 self.role.name

@@ -3,10 +3,10 @@
 //! The rule: a request that may have run is repeated only if it is a call of an `idempotent` method. Its error then says
 //! that it may have run, whatever the later attempts report.
 
-use std::{future::pending, pin::Pin, sync::Arc, time::Duration};
+use std::{future::pending, pin::Pin, sync::Arc, task::Waker, time::Duration};
 
-use actor_core::{ActorId, CallSide, Header, NodeId, Outcome, Pauses, SystemError};
-use actor_wire::{Instant, after, compat::Refusal, now, now_or_never};
+use actor_core::{ActorId, Header, NodeId, Outcome, Pauses, SystemError};
+use actor_wire::{Instant, OnDrop, after, compat::Refusal, now, now_or_never};
 
 use super::{directory::Wanted, driver::Replicas, fleet::Choice, record::Verdict};
 use crate::{
@@ -14,9 +14,9 @@ use crate::{
     node::{
         calls::{
             request::{KeptArguments, Request},
-            send::{Reply, count_failed_call},
+            send::{Reply, Replying, Sending, failed},
         },
-        forwarder::{Destination, RequestKind},
+        forwarder::{Destination, RequestKind, count_result},
         runtimes::before,
     },
 };
@@ -31,32 +31,34 @@ const REFUSAL_DELAY_MAX: Duration = Duration::from_secs(1);
 const ROOM_PAUSES: Pauses = Pauses::new(Duration::from_millis(100), Duration::from_secs(2));
 
 /// Sends a call or a message to one of the replicas. The statistics count a call once.
-pub(in crate::extensions::services) async fn send(
-    replicas: Arc<Replicas>,
-    request: Request,
-) -> Result<Reply, SystemError> {
-    let inner = &replicas.role.inner;
-    let Request { method, is_one_way, .. } = request;
-    let header = request.header.times();
-    let result = match request.arguments.check(method.name()) {
-        // Some servers may need the types. If the gateway learned that from an attempt, it would begin the call anew.
-        Ok(()) if request.header.is_json() => Err(Refusal::NeedsTypes.error(method.name())),
-        Ok(()) => Attempts::new(&replicas, request).run().await,
-        Err(error) => Err(error),
-    };
-    match &result {
-        Err(error) if !is_one_way => count_failed_call(inner, method, &header, error),
-        // The reply of a peer was counted when it arrived.
-        Ok(Reply::OfThisNode { elapsed, .. }) => inner.statistics.count_and_time(method, CallSide::Caller, *elapsed),
-        _ => {}
+pub(in crate::extensions::services) fn send(replicas: Arc<Replicas>, request: Request) -> Replying {
+    let checked = check(&request);
+    let request = request.keep();
+    let kind = RequestKind::of(&request);
+    if let Err(error) = checked {
+        count_result(&replicas.role.inner, request.method, kind, &request.header, Err(&error));
+        return failed(error);
     }
-    result
+    // The attempts only borrow the request, so that the future holds it once.
+    Box::pin(async move {
+        let result = Attempts::new(&replicas, &request, kind).run().await;
+        count_result(&replicas.role.inner, request.method, kind, &request.header, result.as_ref());
+        result
+    })
+}
+
+/// Fails if a request cannot be sent to any server.
+fn check(request: &Request) -> Result<(), SystemError> {
+    let name = request.method.name();
+    request.arguments.check(name)?;
+    // Some servers may need the types. If the gateway learned that from an attempt, it would begin the call anew.
+    if request.header.is_json() { Err(Refusal::NeedsTypes.error(name)) } else { Ok(()) }
 }
 
 /// A request, and what has become of it so far.
 struct Attempts<'a> {
     replicas: &'a Arc<Replicas>,
-    request: Request<KeptArguments>,
+    request: &'a Request<KeptArguments>,
     kind: RequestKind,
     /// Streams can be sent only once.
     has_streams: bool,
@@ -84,11 +86,10 @@ enum Attempt {
 }
 
 impl<'a> Attempts<'a> {
-    fn new(replicas: &'a Arc<Replicas>, request: Request) -> Self {
-        let request = request.keep();
+    fn new(replicas: &'a Arc<Replicas>, request: &'a Request<KeptArguments>, kind: RequestKind) -> Self {
         Self {
             replicas,
-            kind: RequestKind::of(&request),
+            kind,
             has_streams: request.has_streams(),
             made_at: replicas.role.inner.connector.own_users.made_at(&request.header),
             request,
@@ -103,8 +104,10 @@ impl<'a> Attempts<'a> {
     }
 
     async fn run(&mut self) -> Result<Reply, SystemError> {
-        let _counted = self.replicas.count(self.kind);
-        let mut choice = match self.replicas.choose(&self.wanted()) {
+        let Self { replicas, kind, .. } = *self;
+        let first = replicas.begin_request(&self.wanted());
+        let _counted = OnDrop(move || replicas.end_request(kind));
+        let mut choice = match first {
             Some(choice) => choice,
             // Boxed, so that the future of the common case stays small.
             None => Box::pin(self.await_server()).await?,
@@ -112,7 +115,10 @@ impl<'a> Attempts<'a> {
         loop {
             let actor = choice.to.actor;
             self.user = self.user.or(choice.user);
-            match self.attempt(choice).await {
+            let attempt = self.attempt(&choice).await;
+            // The wait for the next server must not keep the link to this one.
+            drop(choice);
+            match attempt {
                 Attempt::Ended(Ok(reply)) => return Ok(reply),
                 Attempt::Ended(Err(error)) => self.prepare_repeat(actor, error)?,
                 Attempt::TakenBack => {}
@@ -167,16 +173,20 @@ impl<'a> Attempts<'a> {
     }
 
     /// Sends the request to the server that was chosen, and reports to the balancer how it has ended.
-    async fn attempt(&self, Choice { to, user }: Choice) -> Attempt {
+    async fn attempt(&self, Choice { to, user }: &Choice) -> Attempt {
         let server = to.actor.node();
         let mut in_flight = InFlight { attempts: self, server, verdict: None };
-        let attempt = match self.check_user(server, user) {
+        let attempt = match self.check_user(server, *user) {
             Err(error) => Attempt::Ended(Err(error)),
             Ok(()) if self.kind == RequestKind::Message => Box::pin(self.hand_over(to)).await,
-            Ok(()) => Attempt::Ended(send_to_holder(to.node, self.request.copy_for(to.actor)).await),
+            Ok(()) => Attempt::Ended(self.send_copy(to).await),
         };
         in_flight.verdict = Some(self.judge(&attempt));
         attempt
+    }
+
+    fn send_copy(&self, to: &Destination) -> Sending {
+        send_to_holder(&to.node, self.request.copy_for(to.actor), Waker::noop())
     }
 
     /// Fails if the request would run as another user than the one who has made it.
@@ -189,7 +199,7 @@ impl<'a> Attempts<'a> {
     }
 
     /// Waits until a message has room. Takes it back if another server is better.
-    async fn hand_over(&self, to: Destination) -> Attempt {
+    async fn hand_over(&self, to: &Destination) -> Attempt {
         let role = &self.replicas.role;
         let server = to.actor.node();
         // A connection limits what waits for it. A mailbox does not.
@@ -199,7 +209,7 @@ impl<'a> Attempts<'a> {
             let what = format!("too many messages wait for `{}` (see `Limits::calls_waiting_max`)", role.name);
             return Attempt::Ended(Err(SystemError::Overloaded { what: what.into() }));
         }
-        let mut sending = send_to_holder(to.node, self.request.copy_for(to.actor));
+        let mut sending = self.send_copy(to);
         if let Some(sent) = now_or_never(Pin::new(&mut sending)) {
             return Attempt::Ended(sent);
         }
