@@ -19,8 +19,9 @@ impl Session {
     /// Pending events are dropped. They are replaced by one [`Event::Cancel`] for each call of the peer that is still
     /// running, and one [`Event::Terminated`] for each watched actor of the peer. Replies to those calls are ignored.
     pub fn close(&mut self, why: &CloseReason, peer: NodeId) {
-        let (sent, unsent) = errors_of(why, peer);
-        self.end(&sent, unsent, &Terminated::NodeLost(NetworkError::new(peer, why.to_string())));
+        let network = NetworkError::new(peer, why.to_string());
+        let (sent, unsent) = errors_of(network.clone(), peer);
+        self.end(&sent, unsent, &Terminated::NodeLost(network));
     }
 
     /// Closes a session that could not be attached. All calls fail with this error, now and later.
@@ -108,8 +109,7 @@ impl Session {
 }
 
 /// Returns the errors of the requests that were sent when a session ends, and of those that were not.
-pub(super) fn errors_of(why: &CloseReason, peer: NodeId) -> (SystemError, SystemError) {
-    let network = NetworkError::new(peer, why.to_string());
+pub(super) fn errors_of(network: NetworkError, peer: NodeId) -> (SystemError, SystemError) {
     let unsent = SystemError::Connect { address: peer.to_string().into(), why: network.to_string().into() };
     (SystemError::Network(network), unsent)
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use actor_wire::{ActorId, DeadLetter, EncodeBuffer, NodeId, compat::RECEIPT_INSTANCE};
+use actor_wire::{ActorId, DeadLetter, EncodeBuffer, NetworkError, NodeId, compat::RECEIPT_INSTANCE};
 
 use super::{Session, closing::errors_of};
 use crate::{
@@ -172,17 +172,23 @@ impl Session {
     #[doc(hidden)]
     #[must_use]
     pub fn lost_casts(&self, why: &CloseReason, peer: NodeId) -> Vec<DeadLetter> {
-        let (sent, unsent) = errors_of(why, peer);
-        let mut lost = Vec::new();
+        let mut unconfirmed = Vec::new();
         // A peer that shuts down reports what arrives too late. It may stop reading the other streams before the first.
         let has_peer_left = *why == CloseReason::PeerGoodbye(Goodbye::ShuttingDown);
         if self.leaving != Leaving::No && !has_peer_left {
-            lost.extend(self.unconfirmed.on_first_stream().map(|cast| (cast, &sent)));
+            unconfirmed.extend(self.unconfirmed.on_first_stream());
         }
         if self.leaving != Leaving::No || has_peer_left {
-            lost.extend(self.unconfirmed.on_bulk().map(|cast| (cast, &sent)));
+            unconfirmed.extend(self.unconfirmed.on_bulk());
         }
-        lost.extend(self.lanes.casts().into_iter().map(|cast| ((cast.instance, &*cast.method.name), &unsent)));
+        let queued = self.lanes.casts();
+        // Most sessions lose nothing, and need not format the errors.
+        if unconfirmed.is_empty() && queued.is_empty() {
+            return Vec::new();
+        }
+        let (sent, unsent) = errors_of(NetworkError::new(peer, why.to_string()), peer);
+        let mut lost: Vec<_> = unconfirmed.into_iter().map(|cast| (cast, &sent)).collect();
+        lost.extend(queued.into_iter().map(|cast| ((cast.instance, &*cast.method.name), &unsent)));
         // Casts to the node itself are no messages of a user.
         lost.retain(|((instance, _), _)| *instance != 0);
         let actor = |instance| ActorId::new(peer, instance).to_string();
