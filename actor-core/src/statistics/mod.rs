@@ -52,7 +52,7 @@ const WATCHED_TIME: Duration = Duration::from_secs(60);
 pub struct Statistics {
     tables: [OnceLock<Box<CounterTable>>; THREADS_MAX],
     /// For threads beyond [`THREADS_MAX`], and for those that are ending.
-    shared: CounterTable,
+    shared: OnceLock<Box<CounterTable>>,
     reported: Reported,
     exits: Recent<ExitEvent>,
     failures: Recent<FailureEvent>,
@@ -113,7 +113,7 @@ impl Statistics {
     fn find_entry(&self, method: &'static MethodInfo, side: CallSide) -> (&MethodCounters, bool) {
         match self.own_table().or_else(|| self.make_own_table()) {
             Some(table) => (table.entry(method, side), true),
-            None => (self.shared.entry(method, side), false),
+            None => (self.shared().entry(method, side), false),
         }
     }
 
@@ -243,7 +243,7 @@ impl Statistics {
         // A reader may look at this thread's flows. The call does not wait for it.
         let flows = own.and_then(|table| try_lock(&table.flows));
         let flow = FlowTotals { from, to, node, calls: 1 };
-        let mut flows = flows.unwrap_or_else(|| lock(&self.shared.flows));
+        let mut flows = flows.unwrap_or_else(|| lock(&self.shared().flows));
         let is_due = flows.count(recording, flow);
         drop(flows);
         if is_due && !self.is_watched() {
@@ -305,7 +305,7 @@ impl Statistics {
     }
 
     fn all_tables(&self) -> impl Iterator<Item = &CounterTable> {
-        self.tables.iter().filter_map(OnceLock::get).map(|table| &**table).chain([&self.shared])
+        self.tables.iter().chain([&self.shared]).filter_map(OnceLock::get).map(|table| &**table)
     }
 
     /// Returns how many actors of each type have failed so far.
@@ -359,7 +359,12 @@ impl Statistics {
 
     /// Returns the table of this thread, or else the shared one.
     fn table(&self) -> &CounterTable {
-        self.make_own_table().unwrap_or(&self.shared)
+        self.make_own_table().unwrap_or_else(|| self.shared())
+    }
+
+    /// Returns the shared table. It is large, and most nodes never need it.
+    fn shared(&self) -> &CounterTable {
+        self.shared.get_or_init(Box::default)
     }
 
     #[inline]
@@ -401,7 +406,7 @@ impl Default for Statistics {
     fn default() -> Self {
         Self {
             tables: [const { OnceLock::new() }; THREADS_MAX],
-            shared: CounterTable::default(),
+            shared: OnceLock::new(),
             reported: Reported::default(),
             exits: Recent::default(),
             failures: Recent::default(),
