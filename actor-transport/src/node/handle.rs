@@ -67,7 +67,7 @@ impl Node {
     /// Without a listener, this is an address with the scheme `none`, to which no node can connect.
     #[must_use]
     pub fn address(&self) -> &Address {
-        self.addresses().first().unwrap_or(&self.inner.nowhere)
+        self.addresses().first().unwrap_or_else(|| self.inner.nowhere())
     }
 
     /// Returns the addresses that the node announces: those of its listeners, or those that it

@@ -62,8 +62,7 @@ impl Inner {
             id,
             name,
             addresses,
-            #[allow(clippy::expect_used, reason = "the text is an address whatever the id")]
-            nowhere: format!("none://{id}").parse().expect("scheme, separator and rest are there"),
+            nowhere: OnceLock::new(),
             limits,
             settings,
             errors,
@@ -93,6 +92,13 @@ impl Inner {
             extensions,
             standalone: OnceLock::new(),
         })
+    }
+
+    /// Returns the address of a node that does not listen.
+    #[allow(clippy::expect_used, reason = "the text is an address whatever the id")]
+    pub(super) fn nowhere(&self) -> &Address {
+        self.nowhere
+            .get_or_init(|| format!("none://{}", self.id).parse().expect("scheme, separator and rest are there"))
     }
 
     /// Returns a new id for a call.

@@ -121,7 +121,7 @@ pub(crate) struct Inner {
     /// The announced addresses. Those for guests come first.
     pub(crate) addresses: Vec<Address>,
     /// The address of a node that does not listen.
-    nowhere: Address,
+    nowhere: OnceLock<Address>,
     pub(crate) limits: Limits,
     pub(crate) settings: Settings,
     pub(crate) errors: ErrorPolicy,
@@ -204,7 +204,7 @@ pub(crate) struct PeerLink {
     pub(crate) session: SharedSession,
     /// The receiving half of the connection. It is not the reader's own, so that the link's end can drop it at once.
     receiver: Mutex<Option<Box<dyn Receiver>>>,
-    /// Notified when the link is attached or closed, and when its connection is dropped.
+    /// Notified when the link is attached or closed.
     changed: Notify,
     /// `true` once both halves of the connection are dropped.
     ended: AtomicBool,

@@ -216,7 +216,11 @@ impl Actors {
     /// Returns the groups of actors that have lost their last references, and are still ending. Each has a time by
     /// which all its actors had begun to end.
     pub(crate) fn endings(&self) -> Vec<(Weak<Ending>, Instant)> {
-        self.shards.iter().flat_map(|part| lock(part).endings().to_vec()).collect()
+        let mut all = Vec::new();
+        for part in &self.shards {
+            all.extend_from_slice(lock(part).endings());
+        }
+        all
     }
 
     /// Returns `true` if an actor has just lost its last reference, and is not counted as ending yet.

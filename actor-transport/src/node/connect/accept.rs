@@ -113,12 +113,9 @@ async fn welcome(
         inbound.refused(RefusedReason::Displaced);
         return None;
     };
-    let link = greeted.clone()?;
-    inbound.inner.runtimes.serve(Box::pin(async move {
-        link.gone().await;
-        drop(slot);
-    }));
-    greeted
+    let link = greeted?;
+    link.keep_slot(slot);
+    Some(link)
 }
 
 /// Performs the handshake of a connection that has not come through a listener.

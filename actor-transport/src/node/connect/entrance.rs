@@ -39,7 +39,7 @@ pub(super) struct Entrance {
 type OpenConnections = Mutex<(usize, HashMap<String, usize>)>;
 
 /// A slot for one connection, freed on drop.
-pub(super) struct ConnectionSlot {
+pub(crate) struct ConnectionSlot {
     open: Arc<OpenConnections>,
     network: String,
 }

@@ -9,7 +9,7 @@ pub(crate) mod closure;
 pub(crate) mod connector;
 pub(crate) mod crossing;
 pub(crate) mod dial;
-mod entrance;
+pub(super) mod entrance;
 pub(crate) mod given;
 pub(crate) mod identity;
 pub(crate) mod known_addresses;

@@ -15,6 +15,10 @@ pub(crate) fn site_of(remote: &str) -> String {
 }
 
 fn prefix_of(remote: &str, length: u32) -> String {
+    // Only IPv6 addresses have colons, and an IPv4 address has just one spelling.
+    if !remote.contains(':') {
+        return remote.to_owned();
+    }
     match remote.parse::<IpAddr>().map(|address| address.to_canonical()) {
         Ok(IpAddr::V6(address)) if !address.is_loopback() => {
             let network = Ipv6Addr::from_bits(address.to_bits() & !(u128::MAX >> length));

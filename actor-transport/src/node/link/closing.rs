@@ -11,15 +11,26 @@ use std::{
 use actor_core::{OneLine, SystemError, Terminated};
 use actor_session::Session;
 use actor_wire::lock;
+use tokio::sync::Notify;
 
 use super::shared_session::{Outbox, SentBy};
 use crate::{
-    node::{Inner, PeerLink},
+    node::{Inner, PeerLink, connect::entrance::ConnectionSlot},
     protocol::{CloseReason, Goodbye},
+    waiting::wait_for,
 };
 
 /// Time that a shutdown gives the links which are closed already to send their last bytes.
 const LAST_BYTES_TIME: Duration = Duration::from_millis(100);
+
+/// What waits until the connection of a link is dropped.
+#[derive(Default)]
+struct ConnectionEnd {
+    /// Counts an accepted connection towards the limits of its listener.
+    slot: Mutex<Option<ConnectionSlot>>,
+    /// Apart from `PeerLink::changed`, so that a close wakes only the writer. A second task would wake another thread.
+    reached: Notify,
+}
 
 impl PeerLink {
     /// Ends the link for the given reason.
@@ -135,12 +146,24 @@ impl PeerLink {
         drop(receiver);
         drop(outbox);
         self.inner.connector.closing.remove(self);
-        self.changed.notify_waiters();
+        let end = self.state::<ConnectionEnd>();
+        *lock(&end.slot) = None;
+        end.reached.notify_waiters();
+    }
+
+    /// Keeps the slot of an accepted connection until both of its halves are dropped.
+    pub(crate) fn keep_slot(&self, slot: ConnectionSlot) {
+        let end = self.state::<ConnectionEnd>();
+        let mut place = lock(&end.slot);
+        if !self.ended.load(Ordering::Acquire) {
+            *place = Some(slot);
+        }
     }
 
     /// Waits until both halves of the connection are dropped.
     pub(crate) async fn gone(&self) {
-        self.until(|link| link.ended.load(Ordering::Acquire)).await;
+        let end = self.state::<ConnectionEnd>();
+        wait_for(&end.reached, || self.ended.load(Ordering::Acquire).then_some(())).await;
     }
 
     /// Drops the connection of a closed link at once, even if there is data left to send.
