@@ -192,7 +192,7 @@ impl Role {
 }
 
 /// Sends a request to the actor that has the name, which may be on this node.
-#[inline]
+#[inline(always)]
 pub(super) fn send_to_holder(node: &Node, request: Request, waker: &Waker) -> Sending {
     if !IN_PAGE && request.target.node() == node.id() {
         Sending::Later(run_here(&node.inner, node.inner.local(&request.target), request))

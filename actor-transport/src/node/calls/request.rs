@@ -32,7 +32,7 @@ impl Request {
     }
 
     /// Returns a request that can be sent several times.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn keep(self) -> Request<KeptArguments> {
         let Self { target, method, types, header, arguments, is_one_way, .. } = self;
         let references = arguments.references.map(KeptReferences::new);
@@ -50,7 +50,7 @@ pub(crate) struct KeptArguments {
 
 impl Request<KeptArguments> {
     /// Returns a copy for one attempt. The first one takes the streams, so a request with streams cannot be repeated.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn copy_for(&self, target: ActorId) -> Request {
         let Self { method, types, is_one_way, is_new, is_attempt, .. } = *self;
         let KeptArguments { body, references } = &self.arguments;

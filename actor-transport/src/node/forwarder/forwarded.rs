@@ -33,6 +33,7 @@ pub(crate) struct Forwarded {
 
 impl Forwarded {
     /// Sends a request after the earlier ones. Repeats that until its deadline, as long as it is known not to have run.
+    #[inline(always)]
     pub(super) fn begin(inner: &Arc<Inner>, locator: Arc<dyn Locator>, request: Queued, waker: &Waker) -> Sending {
         let forwarder = locator.forwarder();
         if inner.stage() == NodeStage::Closed {
@@ -88,7 +89,9 @@ impl Future for Forwarded {
         let result = loop {
             let mut state = lock(&entry.state);
             state.waker.clone_from(cx.waker());
-            entry.check(forwarder, &mut state);
+            if let Some(result) = entry.poll_attempt(forwarder, &mut state) {
+                break result;
+            }
             match &mut state.stage {
                 Stage::Ended(result) => break result.take().unwrap_or(Err(SystemError::Cancelled)),
                 Stage::InFlight(..) => {

@@ -102,6 +102,7 @@ impl Entry {
 
     /// Sends a request that has [departed](Queue::depart). Returns `true` if a search has to be started: it confirms a
     /// message, and asks again for as long as one waits for room.
+    #[inline]
     pub(super) fn send(self: &Arc<Self>, forwarder: &Forwarder, to: Destination, state: &mut EntryState) -> bool {
         let actor = to.actor;
         let mut sending = (self.request.send)(to, &state.waker);
@@ -131,8 +132,20 @@ impl Entry {
 
     /// Polls a request that is in flight. If it was refused, it waits again.
     pub(super) fn check(self: &Arc<Self>, forwarder: &Forwarder, state: &mut EntryState) {
-        let Stage::InFlight(actor, sending) = &mut state.stage else { return };
-        let Poll::Ready(result) = Pin::new(sending).poll(&mut Context::from_waker(&state.waker)) else { return };
+        if let Some(result) = self.poll_attempt(forwarder, state) {
+            state.stage = Stage::Ended(Some(result));
+        }
+    }
+
+    /// Does what `check` does, but returns a final result instead of storing it.
+    #[inline(always)]
+    pub(super) fn poll_attempt(
+        self: &Arc<Self>,
+        forwarder: &Forwarder,
+        state: &mut EntryState,
+    ) -> Option<Result<Reply, SystemError>> {
+        let Stage::InFlight(actor, sending) = &mut state.stage else { return None };
+        let Poll::Ready(result) = Pin::new(sending).poll(&mut Context::from_waker(&state.waker)) else { return None };
         let mut queue = forwarder.queue();
         queue.remove(forwarder, self);
         let refusal = result.as_ref().err().filter(|error| error.may_have_moved() && *actor != forwarder.id);
@@ -154,9 +167,13 @@ impl Entry {
             && !self.is_overdue();
         if is_repeated {
             queue.wait(self);
+            drop(queue);
+            state.stage = Stage::Waiting;
+            return None;
         }
         drop(queue);
-        state.stage = if is_repeated { Stage::Waiting } else { Stage::Ended(Some(result)) };
+        state.stage = Stage::Ended(None);
+        Some(result)
     }
 
     /// Lets a request wait again if it has not left its connection's queue. A request with streams fails instead.
