@@ -38,8 +38,6 @@ mod keepalive;
 mod lanes;
 pub mod limits;
 mod loopback;
-#[doc(hidden)]
-pub mod message_buffer;
 mod methods;
 mod output;
 mod pacer;
@@ -87,3 +85,5 @@ pub use self::{
     secret::Secret,
     session::{Session, SessionStats},
 };
+#[doc(hidden)]
+pub use actor_wire::message_buffer;

@@ -13,6 +13,8 @@ mod hash;
 pub mod input;
 mod lock;
 mod log;
+#[doc(hidden)]
+pub mod message_buffer;
 mod panics;
 mod pauses;
 #[cfg(rival_impls)]

@@ -5,6 +5,7 @@ use std::{cell::RefCell, io};
 use bytes::Bytes;
 
 use super::substitute::{Reads, Substitutes};
+use crate::message_buffer;
 
 /// Shorter byte strings are copied: chaining one costs a reference count and an entry in the vector of a system call.
 const CHAIN_FROM: usize = 2048;
@@ -25,6 +26,8 @@ pub struct EncodeBuffer {
     /// Chained byte strings, each with the offset in `bytes` that it stands before.
     chained: Vec<(usize, Bytes)>,
     chained_length: usize,
+    /// `true` if `bytes` has come from `message_buffer`, and returns there when the message is sent.
+    has_spare_memory: bool,
     /// The position of the stack at which the latest value was first written in an unexpected way, or 0.
     pub(super) doubted_at: usize,
     /// `true` if the only doubt about that value is whether its IPv6 socket addresses have scopes.
@@ -49,6 +52,7 @@ impl EncodeBuffer {
             bytes,
             chained: Vec::new(),
             chained_length: 0,
+            has_spare_memory: false,
             doubted_at: 0,
             doubts_only_scopes: false,
             substitutes: Substitutes::default(),
@@ -194,7 +198,22 @@ impl EncodeBuffer {
     /// Appends the length of `slice`, and a copy of it.
     #[inline]
     pub(super) fn put_string(&mut self, slice: &[u8]) {
+        if slice.len() >= 0x80 {
+            return self.put_long_string(slice);
+        }
+        self.put_u8(slice.len() as u8);
+        self.put_slice(slice);
+    }
+
+    /// Appends a string whose length takes several bytes. A large one gets the memory of an earlier message.
+    #[inline(never)]
+    fn put_long_string(&mut self, slice: &[u8]) {
         self.put_varint(slice.len() as u64);
+        let room = self.bytes.capacity() - self.bytes.len();
+        if slice.len() > room.max(POOLED_CAPACITY_MAX) {
+            message_buffer::grow(&mut self.bytes, slice.len());
+            self.has_spare_memory = true;
+        }
         self.put_slice(slice);
     }
 
@@ -270,6 +289,14 @@ impl EncodeBuffer {
         self.bytes.len().saturating_add(self.chained_length)
     }
 
+    /// Returns `true` if the message is large, and not because of a large string.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub fn has_many_parts(&self) -> bool {
+        self.bytes.len() > POOLED_CAPACITY_MAX && !self.has_spare_memory
+    }
+
     /// Returns `true` if nothing was appended yet.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -301,7 +328,8 @@ impl EncodeBuffer {
     #[must_use]
     pub fn into_segments(mut self) -> Segments {
         let chained = std::mem::take(&mut self.chained);
-        let bytes = Bytes::from(std::mem::take(&mut self.bytes));
+        let copied = std::mem::take(&mut self.bytes);
+        let bytes = if self.has_spare_memory { message_buffer::message(copied) } else { Bytes::from(copied) };
         let mut segments = Vec::with_capacity(chained.len().saturating_mul(2).saturating_add(1));
         let mut start = 0;
         for (before, long_string) in chained {
@@ -453,6 +481,21 @@ mod tests {
     }
 
     #[test]
+    fn large_strings_in_reused_memory_show_nothing_of_earlier_messages() {
+        let _connection = message_buffer::KeepsBuffers::default();
+        let lengths = [0, 127, 128, POOLED_CAPACITY_MAX, POOLED_CAPACITY_MAX + 1, 100_000, 90_000];
+        for (byte, first) in (1..).zip(lengths) {
+            for second in lengths {
+                let strings = (vec![byte; first], vec![byte + 100_u8; second]);
+                let mut buffer = EncodeBuffer::new();
+                buffer.put_string(&strings.0);
+                buffer.put_string(&strings.1);
+                assert_eq!(buffer.into_bytes(), postcard::to_extend(&strings, Vec::new()).unwrap());
+            }
+        }
+    }
+
+    #[test]
     fn no_piece_is_empty() {
         let mut buffer = EncodeBuffer::new();
         for _ in 0..2 {
@@ -485,6 +528,7 @@ mod tests {
                     bytes: Vec::with_capacity(capacity),
                     chained: Vec::new(),
                     chained_length: 0,
+                    has_spare_memory: false,
                     doubted_at: 0,
                     doubts_only_scopes: false,
                     substitutes: Substitutes::default(),

@@ -5,8 +5,9 @@
 
 use std::{collections::VecDeque, mem, sync::Mutex, time::Duration};
 
-use actor_wire::{Instant, lock};
 use bytes::Bytes;
+
+use crate::{Instant, lock};
 
 /// Most bytes that are kept while no message uses them.
 const SPARE_MAX: usize = 16 * 1024 * 1024;
@@ -20,12 +21,14 @@ const UNUSED_MAX: Duration = Duration::from_secs(1);
 static SPARE: SpareBuffers = SpareBuffers::new();
 
 /// Returns an empty buffer for a message of this length. It may have no capacity yet.
-pub(crate) fn take(length: u64) -> Vec<u8> {
+#[must_use]
+pub fn take(length: u64) -> Vec<u8> {
     usize::try_from(length).ok().and_then(|length| SPARE.take(length)).unwrap_or_default()
 }
 
 /// Copies a message.
-pub(crate) fn copy(bytes: &[u8]) -> Bytes {
+#[must_use]
+pub fn copy(bytes: &[u8]) -> Bytes {
     if bytes.len() < LENGTH_MIN {
         return Bytes::copy_from_slice(bytes);
     }
@@ -35,8 +38,19 @@ pub(crate) fn copy(bytes: &[u8]) -> Bytes {
 }
 
 /// Returns the complete message in this buffer.
-pub(crate) fn message(buffer: Vec<u8>) -> Bytes {
+#[must_use]
+pub fn message(buffer: Vec<u8>) -> Bytes {
     Bytes::from_owner(MessageBuffer(buffer))
+}
+
+/// Moves the bytes of a long message to a buffer with room for at least `more` further ones.
+pub(crate) fn grow(buffer: &mut Vec<u8>, more: usize) {
+    let needed = buffer.len().saturating_add(more);
+    // Short fields may follow, and must not double the buffer. Many long ones must, or they would be copied too often.
+    let capacity = needed.saturating_add(LENGTH_MIN).max(buffer.len().saturating_mul(2));
+    let Some(mut larger) = SPARE.take(capacity) else { return buffer.reserve_exact(capacity - buffer.len()) };
+    larger.extend_from_slice(buffer);
+    *buffer = larger;
 }
 
 /// Frees the buffers that were not needed for a while. Each connection calls this about once a second.
