@@ -1,6 +1,7 @@
 //! Calls: futures that send nothing until they are awaited.
 
 pub(crate) mod any_call;
+mod awake;
 pub(crate) mod blocked;
 pub(crate) mod cancel;
 pub(crate) mod cast;

@@ -14,6 +14,7 @@ use std::{
 use actor_wire::{Instant, runtime::PanicWatch};
 
 use super::{
+    awake::AwakeTime,
     blocked::Wait,
     deadline::Expiry,
     header::Header,
@@ -38,6 +39,7 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     /// `None` once the method runs.
     ticket: Option<Ticket<S>>,
     expiry: Expiry,
+    awake: Option<AwakeTime>,
     /// In a web page, notices a panic, after which no reply would come.
     page: PanicWatch,
     /// Set if a child actor waits for this call.
@@ -107,11 +109,14 @@ impl<S: ActorSystem> PendingReply<S> {
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
+        // A call that waits behind others is not likely to end soon.
+        let awake = if ticket.is_none() { AwakeTime::begin() } else { None };
         Self {
             reply,
             actor,
             ticket,
             expiry: Expiry::Unset,
+            awake,
             page: PanicWatch::default(),
             wait: None,
             has_waker: false,
@@ -122,6 +127,15 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     /// Notes that the reply has the waker of the first poll, which therefore need not lock it.
     pub(super) fn skip_first_look(&mut self) {
         self.has_waker = true;
+    }
+
+    /// Returns `true` while the caller should be polled again at once.
+    #[inline]
+    fn stays_awake(&mut self) -> bool {
+        if self.awake.as_ref().is_some_and(AwakeTime::is_over) {
+            self.awake = None;
+        }
+        self.awake.is_some()
     }
 
     /// Lists the call for the tick at its first poll. Returns `false` if its deadline needs a timer.
@@ -194,6 +208,9 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
             ended
         } else if self.page.has_panicked(cx) {
             self.give_up(SystemError::ShuttingDown, SystemError::Cancelled)
+        } else if self.stays_awake() {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
         } else if self.list() {
             // The cell has the caller's waker already.
             return Poll::Pending;
