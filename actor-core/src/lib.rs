@@ -106,7 +106,7 @@ pub use self::{
     scheduler::{
         budget::poll_without_budget,
         coarse_clock::wake_watchdog,
-        next_task::release_woken_task,
+        next_task::{have_methods_ended, holds_wakes, release_woken_task, wake_after_methods},
         pool::RoundsLook,
         round::{look_at_rounds, run_ready_actors},
         tick::{next_tick, tick_now},

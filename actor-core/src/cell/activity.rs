@@ -30,7 +30,7 @@ use crate::{
     lifecycle::hooks,
     scheduler::{
         estimate::{Estimate, RunMode, is_sample},
-        next_task::{begin_long_method, free_thread, has_other_workers, release_stranded},
+        next_task::{begin_long_method, free_thread, has_other_workers, has_workers, release_stranded},
         round::keep_order,
         turns::{THREAD_BUSY_MAX, TURN_MAX},
     },
@@ -305,7 +305,7 @@ impl<S: ActorSystem> ActorCell<S> {
         estimate.may_be_long()
             && matches!(runner, Runner::Round)
             && self.dispatcher().is_none()
-            && has_other_workers(self.system.settings())
+            && (has_other_workers(self.system.settings()) || has_workers())
     }
 
     /// Runs a job to its end or its first await.

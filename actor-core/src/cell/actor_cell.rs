@@ -269,6 +269,12 @@ impl<S: ActorSystem> ActorCell<S> {
         self.owner().is_some_and(|owner| owner.belongs_to_pool())
     }
 
+    /// Returns `true` if the cell is a worker of a pool or a cloned server.
+    #[inline]
+    pub(super) fn is_worker(&self) -> bool {
+        self.owner().is_some_and(|owner| owner.is_worker())
+    }
+
     /// Returns the owner if it has to see each job.
     #[inline]
     pub(super) fn owner_of_jobs(&self) -> Option<&dyn StateOwner<S>> {

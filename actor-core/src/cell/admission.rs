@@ -368,7 +368,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     #[inline(always)]
-    fn push(&self, job: Box<Job<S>>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<S> {
+    fn push(&self, mut job: Box<Job<S>>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<S> {
         // With a method's place and the time limit, the mailbox checks whether the job may run on this task.
         let judged = match job.head.method {
             Some(method) if inline && self.may_run_inline() => {
@@ -376,6 +376,12 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             _ => None,
         };
+        if judged.is_some()
+            && let Some(owner) = self.owner_of_jobs()
+        {
+            let Some(waiting) = owner.try_begin(self, job) else { return Ok(None) };
+            job = waiting;
+        }
         let mut pushed = self.mailbox.push(job.into(), self.excess(full), judged, descends);
         // Within the actor's dispatcher, even a long method runs at once: see `take_within`.
         if inline

@@ -180,6 +180,10 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             pauses = PAUSES_MAX.min(2 * pauses);
         }
         crate::scheduler::pool::note_wait(actor_wire::now().saturating_duration_since(began?));
+        // The system may have interrupted the thread that has the state. Later callers should not wait for it, too.
+        if state.is_none() {
+            self.busy.store(true, Ordering::Relaxed);
+        }
         state
     }
 

@@ -3,9 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use super::{
-    ActorCell, CellState, Envelope, MessageInfo,
+    ActorCell, CellState, Envelope, MessageInfo, PendingMethod,
     task::{ActorTask, Rest},
 };
+#[cfg(not(target_family = "wasm"))]
+use crate::scheduler::spare_thread::keep_spare;
 use crate::{
     ActorSystem, BoxFuture, CallSide, Dispatcher, MethodInfo,
     scheduler::{
@@ -75,6 +77,11 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    /// Gives a task to a pending method that has the actor's state.
+    pub(crate) fn go_on_in_task(self: Arc<Self>, method: PendingMethod<S>) {
+        ActorTask::new(self, Rest::Method(method)).spawn();
+    }
+
     pub(crate) fn dispatcher(&self) -> Option<&Dispatcher> {
         self.rare.as_ref()?.options.dispatcher.as_ref()
     }
@@ -84,6 +91,8 @@ impl<S: ActorSystem> ActorCell<S> {
         let _runtime = self.enter_runtime();
         match self.dispatcher() {
             Some(dispatcher) => dispatcher.execute(&self.system, task),
+            #[cfg(not(target_family = "wasm"))]
+            None if self.is_worker() => drop(self.system.execute(keep_spare(self.system.unguarded(), task))),
             None => drop(self.system.execute(task)),
         }
     }

@@ -11,7 +11,7 @@ use std::{
 
 use actor_wire::{Instant, drop_safely};
 
-use super::{ActorCell, Envelope, Remains, access::Held, mailbox::PackedMessages, nothing, spare};
+use super::{ActorCell, Envelope, Job, Remains, access::Held, mailbox::PackedMessages, nothing, spare};
 use crate::{
     ActorSystem, BoxFuture, CallScope, Ending, ExitReason, MethodInfo, Presence, Terminated,
     system::{AnyEntry, SharedContext, any_result::BegunMethod},
@@ -141,6 +141,17 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     /// any of its calls may block.
     fn belongs_to_pool(&self) -> bool {
         false
+    }
+
+    /// Returns `true` if the cell is such a worker. Its tasks leave one of the runtime's threads spare.
+    fn is_worker(&self) -> bool {
+        false
+    }
+
+    /// Offers the owner a job before the mailbox gets it, on a task that may run the actor's code. Returns the job unless
+    /// it has begun.
+    fn try_begin(&self, _: &ActorCell<S>, job: Box<Job<S>>) -> Option<Box<Job<S>>> {
+        Some(job)
     }
 
     /// Returns the front of the pool or the cloned server whose worker the cell is.

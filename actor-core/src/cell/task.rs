@@ -21,7 +21,7 @@ use crate::{
     scheduler::{
         abandon::abandon,
         inline::begin_to_run,
-        next_task::{HeldWakes, SpawnedTask, has_other_workers, note_task, wake_later},
+        next_task::{HeldWakes, SpawnedTask, has_other_workers, note_task, wake_later_here},
         pool::{Ready, waited},
         round::keep_order,
         turns::{TURN_MAX, UNKNOWN_NANOS},
@@ -63,9 +63,8 @@ impl<S: ActorSystem> ActorTask<S> {
     pub(super) fn spawn(self) {
         let cell = self.cell.clone();
         // A tokio worker keeps a newly spawned task for itself, so a method that blocks next would strand it. That
-        // cannot happen outside a task, or when the front of a cloned server starts a part, because the front runs no
-        // method afterwards.
-        let may_be_stranded = has_other_workers(cell.system.settings()) && try_id().is_some() && !cell.is_part();
+        // cannot happen outside a task.
+        let may_be_stranded = has_other_workers(cell.system.settings()) && try_id().is_some();
         if cell.dispatcher().is_some() || !may_be_stranded {
             return cell.run_task(Box::pin(self.run()));
         }
@@ -100,7 +99,7 @@ impl<S: ActorSystem> ActorTask<S> {
             match this.rest {
                 Some(Rest::Method(_) | Rest::Waiting(_)) => {}
                 // Continue after timers, sockets and other tasks have had their turn.
-                Some(Rest::Jobs(_)) => wake_later([cx.waker().clone()]),
+                Some(Rest::Jobs(_)) => wake_later_here(cx.waker().clone()),
                 None => {
                     // Release the cell before dropping `held` wakes the callers, so that they do not find this
                     // reference to it.
@@ -124,7 +123,8 @@ impl<S: ActorSystem> ActorTask<S> {
         }
         let settings = self.cell.system.settings();
         begin_to_run(settings.pool.as_deref());
-        Some(HeldWakes::begin(settings))
+        // For a worker of a pool, `spare_thread` holds them back.
+        if self.cell.is_worker() { None } else { Some(HeldWakes::begin(settings)) }
     }
 
     /// Schedules the work that is left after a turn in a round, which polls methods without a waker.

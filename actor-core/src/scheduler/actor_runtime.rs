@@ -25,9 +25,12 @@ use actor_wire::{
     runtime::{EnterGuard, Handle, IN_PAGE, workers_of},
 };
 
+use super::{pool::ReadyPool, round::run_work_of};
 #[cfg(not(target_family = "wasm"))]
-use super::watchdog::{self, Finding, Watched};
-use super::{pool::ReadyPool, round::run_work_of, spare_thread::SpareThread};
+use super::{
+    spare_thread::SpareThread,
+    watchdog::{self, Finding, Watched},
+};
 use crate::{ActorSystem, BoxFuture, Ending};
 
 /// The runtimes that have not ended.
@@ -42,7 +45,8 @@ thread_local! {
 pub(crate) struct ActorRuntime {
     handle: Handle,
     has_ended: AtomicBool,
-    pub(super) spare_thread: SpareThread,
+    #[cfg(not(target_family = "wasm"))]
+    pub(super) spare_thread: Option<Arc<SpareThread>>,
     /// Each actor without references has a clone while its state waits to be dropped.
     pub(crate) ending: Arc<Ending>,
     /// The rounds that were spawned, and have not ended.
@@ -88,6 +92,7 @@ impl ActorRuntime {
             return known.clone();
         }
         let runtime = Arc::new(Self {
+            #[cfg(not(target_family = "wasm"))]
             spare_thread: SpareThread::of(&handle),
             handle,
             has_ended: AtomicBool::new(false),

@@ -7,7 +7,8 @@
 //! - `inline` lets a short method run on its caller's task, which saves a message and a task switch.
 //! - `round` runs many ready actors on one task, so that a short message needs no task of its own.
 //! - `pool` is the global run queue of a system, through which rounds share their work.
-//! - `dispatcher` runs a group of actors on one task or thread, so that they never run at the same time.
+//! - `dispatcher` runs a group of actors on one task or thread, so that they never run at the same time. The end of a
+//!   runtime waits for such threads.
 //!
 //! # Fairness
 //! - `turns` sets the time slices of actors, so that a busy one does not starve others.
@@ -18,7 +19,7 @@
 //! - `watchdog` is a thread that notices a stalled worker, which no task can do.
 //! - `shelf` holds the run queue of a thread, to allow work stealing while a method blocks that thread.
 //! - `next_task` keeps tasks from being stranded in tokio's LIFO slot, from which no other thread can steal.
-//! - `spare_thread` keeps one thread free for connections and timers, while pools compute.
+//! - `spare_thread` keeps one worker free for connections and timers, and adds threads for the work of pools.
 //!
 //! # Time
 //! - `tick` is one timer for all calls that wait briefly, because a timer for each would cost more than the call.
@@ -27,7 +28,6 @@
 //!
 //! # Runtimes and ends
 //! - `actor_runtime` remembers the runtime of each actor, for systems that keep none themselves.
-//! - `runtime_thread` lets the end of a runtime wait for the threads of its dispatchers.
 //! - `abandon` drops work whose runtime is gone. It uses a loop, so a long chain of actors cannot overflow the stack.
 //! - `delegations` tracks the pending delegated replies, so that a shutdown can wait for them.
 //! - `cohort` waits for the work that has begun so far, so that new work cannot prolong the wait.
@@ -51,8 +51,8 @@ pub(crate) mod inline;
 pub(crate) mod next_task;
 pub(crate) mod pool;
 pub(crate) mod round;
-mod runtime_thread;
 pub(crate) mod shelf;
+#[cfg(not(target_family = "wasm"))]
 pub(crate) mod spare_thread;
 pub(crate) mod tick;
 pub(crate) mod turns;

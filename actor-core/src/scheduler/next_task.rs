@@ -17,7 +17,7 @@ use std::{
 
 use actor_wire::{
     OnDrop, lock,
-    runtime::{self, try_id, workers},
+    runtime::{self, Handle, try_id, workers, workers_of},
 };
 
 use super::coarse_clock::wake_watchdog;
@@ -29,6 +29,8 @@ thread_local! {
     static HOLDS_WAKES: Cell<bool> = const { Cell::new(false) };
     /// Set if it has held back such a wake.
     static HAS_HELD: Cell<bool> = const { Cell::new(false) };
+    /// Set while it wakes them, after the last of these methods.
+    static HAVE_METHODS_ENDED: Cell<bool> = const { Cell::new(false) };
     /// Set if a method has ended meanwhile that has waited for long.
     static HAS_WAITED_LONG: Cell<bool> = const { Cell::new(false) };
     /// Set if the running task may have made another one the next task of this thread.
@@ -37,7 +39,7 @@ thread_local! {
     static MAY_BE_LONG: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The lists of all threads whose runtimes have several workers.
+/// The lists of all threads whose runtimes have workers.
 static OF_WORKERS: Mutex<Vec<Weak<StrandedTasks>>> = Mutex::new(Vec::new());
 
 struct ThreadTasks {
@@ -73,6 +75,29 @@ impl HeldWakes {
         Self { outer: HOLDS_WAKES.replace(holds) }
     }
 
+    /// Holds wakes back on any runtime with workers, even with only one.
+    #[cfg(not(target_family = "wasm"))]
+    pub(super) fn always() -> Self {
+        Self { outer: HOLDS_WAKES.replace(true) }
+    }
+
+    /// Leaves the wakes to the owner of `list`.
+    #[cfg(not(target_family = "wasm"))]
+    pub(super) fn move_to(&self, list: &mut Vec<Waker>) {
+        if HAS_HELD.replace(false) {
+            THREAD.with(|thread| list.append(&mut lock(&thread.stranded.unwoken)));
+        }
+    }
+
+    /// Adds the wakes in `list` to those of this thread.
+    #[cfg(not(target_family = "wasm"))]
+    pub(super) fn take_from(&self, list: &mut Vec<Waker>) {
+        if !list.is_empty() {
+            HAS_HELD.set(true);
+            THREAD.with(|thread| lock(&thread.stranded.unwoken).append(list));
+        }
+    }
+
     /// Wakes the callers of an actor that goes on. After brief waits, they are woken when all that is ready on this thread has run.
     ///
     /// A method that waits briefly has often just woken the task that it waits for. A caller would displace that task to another
@@ -90,9 +115,27 @@ impl Drop for HeldWakes {
     fn drop(&mut self) {
         HOLDS_WAKES.set(self.outer);
         if HAS_HELD.replace(false) {
+            let outer = HAVE_METHODS_ENDED.replace(true);
             THREAD.with(|thread| thread.stranded.wake_all());
+            HAVE_METHODS_ENDED.set(outer);
         }
     }
+}
+
+/// Returns `true` if [`wake_after_methods`] would hold a wake back.
+#[inline]
+#[must_use]
+pub fn holds_wakes() -> bool {
+    HOLDS_WAKES.get()
+}
+
+/// Returns `true` for a waker that was held back until its task had no more methods to run.
+///
+/// It may then do a little work itself, instead of waking another task. At other times, it may be called within tokio's
+/// scheduler, by the watchdog, or ahead of a method.
+#[must_use]
+pub fn have_methods_ended() -> bool {
+    HAVE_METHODS_ENDED.get()
 }
 
 /// Notes the end of a method that has waited for long: see [`HeldWakes::wake_beside_actor`].
@@ -103,7 +146,7 @@ pub(crate) fn note_long_wait() {
 
 /// Wakes a task that waits for a method. If further methods may run on this thread first, the wake is held back.
 #[inline]
-pub(crate) fn wake_after_methods(task: Option<Waker>) {
+pub fn wake_after_methods(task: Option<Waker>) {
     let Some(task) = task else { return };
     if !HOLDS_WAKES.get() {
         return task.wake();
@@ -139,6 +182,11 @@ fn wake_within_reach(task: Waker) {
     }
 }
 
+/// Returns `true` on a multi-threaded runtime. Even with one worker, that can run tasks while a method blocks in place.
+pub(crate) fn has_workers() -> bool {
+    Handle::try_current().is_ok_and(|runtime| workers_of(&runtime) > 0)
+}
+
 fn is_one_of_several_workers() -> bool {
     try_id().is_some() && workers() > 1
 }
@@ -154,6 +202,14 @@ pub fn wake_later(tasks: impl IntoIterator<Item = Waker>) {
     for task in tasks {
         task.wake();
     }
+}
+
+/// Acts like [`wake_later`], but wakes `task` after all others. So it gets the LIFO slot, and they move to other threads.
+pub(crate) fn wake_later_here(task: Waker) {
+    THREAD.with(|thread| {
+        lock(&thread.stranded.unwoken).insert(0, task);
+        thread.wake_all_later();
+    });
 }
 
 /// Returns `true` if the tasks of the system with these settings run on several threads.
@@ -184,8 +240,12 @@ pub(crate) fn note_task(task: Weak<dyn SpawnedTask>) {
 
 /// Lets other threads run the tasks that are stranded on this one, because a method that may take long is about to run.
 pub(crate) fn release_stranded(system: &impl ActorSystem) {
-    if has_other_workers(system.settings()) && wake_stranded() {
-        free_next_task(system);
+    if has_other_workers(system.settings()) {
+        if wake_stranded() {
+            free_next_task(system);
+        }
+    } else if HAS_HELD.get() {
+        wake_stranded();
     }
 }
 
@@ -244,7 +304,7 @@ impl ThreadTasks {
     fn new() -> Self {
         let stranded = Arc::<StrandedTasks>::default();
         // The watchdog leaves a single thread alone, so that a simulated run depends on no real clock.
-        if is_one_of_several_workers() {
+        if try_id().is_some() && has_workers() {
             let mut threads = lock(&OF_WORKERS);
             threads.retain(|thread| thread.strong_count() > 0);
             threads.push(Arc::downgrade(&stranded));

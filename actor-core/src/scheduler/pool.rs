@@ -21,7 +21,9 @@ use actor_wire::{
     runtime::{Handle, Id, workers},
 };
 
-use super::{delegations::Delegations, shelf::Shelf, spare_thread::SpareThread, tick::Ticker, turns::UNKNOWN_NANOS};
+#[cfg(not(target_family = "wasm"))]
+use super::spare_thread::SpareThread;
+use super::{delegations::Delegations, shelf::Shelf, tick::Ticker, turns::UNKNOWN_NANOS};
 use crate::catch_panic;
 
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
@@ -119,12 +121,18 @@ pub(crate) struct PoolRuntime {
     pub(crate) id: Option<Id>,
     /// `true` if it has more than one worker.
     pub(crate) has_workers: bool,
-    pub(super) spare_thread: SpareThread,
+    #[cfg(not(target_family = "wasm"))]
+    pub(super) spare_thread: Option<Arc<SpareThread>>,
 }
 
 impl PoolRuntime {
     pub(super) fn current() -> Self {
-        Self { id: current_runtime(), has_workers: workers() > 1, spare_thread: SpareThread::of_this_task() }
+        Self {
+            id: current_runtime(),
+            has_workers: workers() > 1,
+            #[cfg(not(target_family = "wasm"))]
+            spare_thread: SpareThread::of_this_task(),
+        }
     }
 }
 

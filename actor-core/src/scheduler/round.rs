@@ -20,7 +20,6 @@ use std::{
     pin::Pin,
     sync::{Arc, Weak, atomic::Ordering::Relaxed},
     task::{Context, Poll},
-    time::Duration,
 };
 
 use actor_wire::{
@@ -32,7 +31,7 @@ use super::{
     abandon::abandon,
     actor_runtime::RoundWatch,
     budget::has_budget_remaining,
-    inline::{begin_to_run, is_worker},
+    inline::begin_to_run,
     next_task::{HeldWakes, free_next_task, note_possible_wake, wake_later},
     pool::{PoolState, Queue, Ready, ReadyPool, RoundsLook, current_runtime, join, waited},
     shelf::ThreadQueue,
@@ -49,9 +48,6 @@ const WAITED_SHARE: u32 = 3;
 /// How many actors may wait for a round that has not begun. If there are more, the task that sends to them keeps the
 /// thread, and another thread begins the round.
 const COMING_MAX: usize = 64;
-/// How long a round goes on after `block_in_place` has given its thread's tasks to another one. It holds up no task then, and
-/// a yield would move it to another thread.
-const APART_MAX: Duration = Duration::from_millis(50);
 
 /// The [`key`] of a system, and the runtime of the rounds.
 type PoolKey = (usize, Option<Id>);
@@ -347,9 +343,7 @@ impl<S: ActorSystem> Round<S> {
             in_order_at = 0;
             // If the clock has not moved, time is virtual, so stretches are counted instead.
             let has_time = if looked == before { stretches < STRETCHES_MAX } else { looked - began < ROUND_MAX };
-            // True if `block_in_place` has taken this thread out of the runtime's workers: see `APART_MAX`.
-            let is_apart = || self.system.settings().pool.is_some() && workers() > 1 && !is_worker();
-            if has_time || (looked - began < APART_MAX && is_apart()) {
+            if has_time {
                 continue;
             }
             // The round has to yield. If little is left, it ends instead, provided that another round takes its queue.

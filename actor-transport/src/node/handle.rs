@@ -140,8 +140,8 @@ impl Node {
     ///   workers check again after each method of any worker, which costs more in a large pool. Two workers may both find a
     ///   shared condition true, before either has run its method.
     /// - **Threads.** The calls of a node's pools leave one thread of the runtime free, so connections stay up while the workers
-    ///   compute. For that, the node adds up to 128 threads. It does not count other code that blocks, such as a worker's own
-    ///   inputs. On a multi-threaded runtime with a single worker thread, each call hands that thread's tasks to another one,
+    ///   compute. For that, the node adds a few threads, and up to 128 while methods block. It does not count other code that
+    ///   blocks, such as a plain actor. On a multi-threaded runtime with a single worker thread, all calls run on added threads,
     ///   which makes short calls slower. On a current-thread runtime, the node adds no threads, and the workers take turns.
     /// - **Ends.** `stop`, `stop_after_queue`, `kill`, a shutdown and the drop of the last reference act on all workers.
     ///
@@ -197,8 +197,8 @@ impl Node {
     ///   `ctx.spawn_task` outlives its call. A method may call its own server.
     /// - **Limits.** Up to 65,536 calls run at once, of which up to 128 have not reached their first await. Further ones wait in
     ///   the mailbox. To keep working under overload, the server needs [a lower limit](Self::spawn_cloned_with).
-    /// - **Threads.** Methods may compute or block, and the node adds threads as for a [pool](Self::spawn_pool). If more than 128
-    ///   block at once, after an await or in several servers, connections stall. Use a pool for those.
+    /// - **Threads.** Methods may compute or block, and the node adds threads as for a [pool](Self::spawn_pool). While all 128
+    ///   of these block, further calls of the node's cloned servers and pools wait.
     /// - **`when`.** Conditions are checked on the original, and again after each call. Methods with a condition begin one after
     ///   the other: each has returned or reached an await before the next condition is checked.
     /// - **Ends.** `stop` lets the running calls finish, which may still call the server's methods without a condition. `kill`

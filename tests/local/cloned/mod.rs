@@ -3,6 +3,7 @@
 mod calls;
 mod ends;
 mod model;
+mod threads;
 
 use std::{
     sync::{

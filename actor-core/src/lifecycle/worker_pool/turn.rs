@@ -13,7 +13,6 @@ use crate::{
     scheduler::{
         budget::without_budget,
         next_task::{begin_long_method, note_possible_wake, release_stranded},
-        spare_thread,
     },
 };
 
@@ -41,7 +40,7 @@ impl<S: ActorSystem> WorkerTurn<S> {
         Job::new(head, Handed { job, turn: Some(self) })
     }
 
-    /// Runs user code through the function `compute`, which keeps a thread free for the system's other tasks. Workers
+    /// Runs user code through the function `compute`, which lets the other tasks of this thread leave first. Workers
     /// on a dispatcher take turns on one thread, so they run the code directly.
     pub(super) fn compute(&self, run: &mut dyn FnMut()) {
         let worker = &self.workers.cells[0];
@@ -75,12 +74,10 @@ impl<S: ActorSystem> Drop for WorkerTurn<S> {
 }
 
 /// Runs user code on a worker. It may block, however short it has been.
-///
-/// The system may move this thread out of its runtime for that, which gives it a new budget. So a `fn` lifts the budget within `run`.
 pub(super) fn compute<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
     release_stranded(system);
     let _method = begin_long_method();
-    spare_thread::compute(system.settings(), run);
+    run();
     note_possible_wake();
 }
 

@@ -347,6 +347,10 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
         true
     }
 
+    fn is_worker(&self) -> bool {
+        true
+    }
+
     fn belongs_to_pool(&self) -> bool {
         true
     }

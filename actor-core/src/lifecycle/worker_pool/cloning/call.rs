@@ -62,6 +62,10 @@ impl<S: ActorSystem> StateOwner<S> for PartOfServer<S> {
         true
     }
 
+    fn is_worker(&self) -> bool {
+        true
+    }
+
     fn belongs_to_pool(&self) -> bool {
         true
     }

@@ -10,7 +10,12 @@ use std::{
 
 use actor_wire::{lock, store_waker};
 
-use crate::{ActorSystem, call::parts::Purpose, cell::ActorCell, scheduler::next_task::wake_actor};
+use crate::{
+    ActorSystem,
+    call::parts::Purpose,
+    cell::ActorCell,
+    scheduler::next_task::{wake_actor, wake_after_methods},
+};
 
 /// Maximum number of calls that run at the same time, unless the server sets its concurrency. Further ones wait in the mailbox.
 const RUNNING_MAX: usize = 65_536;
@@ -235,6 +240,6 @@ impl<S: ActorSystem> Drop for CloneTurn<S> {
         let is_news = state.is_each_end_needed || frees_room || state.has_failed || state.running.is_empty();
         let front = if is_news { state.front.take() } else { None };
         drop(state);
-        wake_actor(front);
+        wake_after_methods(front);
     }
 }

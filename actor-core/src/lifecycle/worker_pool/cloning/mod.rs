@@ -4,10 +4,11 @@
 //! each other job it makes a clone, and hands both to a worker (`serving.rs`). The workers keep no state of the user's between
 //! two calls (`call.rs`), so a panic costs nothing but its own call, and no worker has to be chosen, started or replaced.
 //!
-//! The workers have the id of the front.
+//! The workers have the id of the front. For most calls from other nodes, the front needs no task (`parked.rs`).
 
 mod call;
 mod calls;
+mod parked;
 mod serving;
 
 use std::sync::{
@@ -15,10 +16,10 @@ use std::sync::{
     atomic::{AtomicBool, Ordering::Relaxed},
 };
 
-use self::{calls::Calls, serving::ClonerActivity};
+use self::{calls::Calls, parked::Parking, serving::ClonerActivity};
 use crate::{
     ActorRef, ActorSystem, Context, DistributedActor, Local, WeakLocal,
-    cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, PendingMethod, StateOwner, access::TypedActor},
+    cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, Job, PendingMethod, StateOwner, access::TypedActor},
     lifecycle::{
         hooks,
         options::{CellOptions, SpawnOptions},
@@ -67,6 +68,7 @@ fn spawn_front<A: DistributedActor + Clone>(
         clone: clone_state::<A>,
         is_unstarted: AtomicBool::new(A::HAS_ON_START),
         calls: Arc::new(Calls::new(options.concurrency)),
+        parking: Arc::new(Parking::new()),
     });
     let cell = ActorCell::spawn(core, TypedActor::<A>::ORIGINAL, options, Some(owner), &mut |me| {
         let (server, CellCore { system, id, .. }) = parts.take()?;
@@ -105,6 +107,16 @@ struct Cloner<S: ActorSystem> {
     /// `true` while the first job is the hook for starting.
     is_unstarted: AtomicBool,
     calls: Arc<Calls<S>>,
+    parking: Arc<Parking<S>>,
+}
+
+impl<S: ActorSystem> Cloner<S> {
+    /// Begins an activity, if the front is idle.
+    fn activity_of_idle(&self, cell: &ActorCell<S>) -> Option<Box<ClonerActivity<S>>> {
+        let front = cell.me.upgrade()?;
+        let original = cell.mailbox.take_for_later()?;
+        Some(Box::new(ClonerActivity::new(front, self, original)))
+    }
 }
 
 impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
@@ -142,6 +154,18 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
 
     fn runs_on_part(&self, call: u64) -> bool {
         self.calls.is_open(call)
+    }
+
+    fn try_begin(&self, cell: &ActorCell<S>, job: Box<Job<S>>) -> Option<Box<Job<S>>> {
+        // A local caller may hold a lock that the server's `Clone` needs.
+        let is_remote = job.head.call.as_ref().is_some_and(|call| !call.is_local);
+        if !is_remote || cell.actor_type.has_conditions || self.is_unstarted.load(Relaxed) {
+            return Some(job);
+        }
+        let Some(mut activity) = self.parking.take().or_else(|| self.activity_of_idle(cell)) else { return Some(job) };
+        let waiting = activity.try_hand_out(job);
+        self.parking.park(activity);
+        waiting
     }
 
     /// Lets the start hook run on the original. Any later job starts the activity that hands jobs out to clones.

@@ -7,7 +7,7 @@ use std::{
     mem,
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll},
+    task::{Context, Poll, Waker},
 };
 
 use super::{
@@ -16,7 +16,7 @@ use super::{
     calls::{CallKind, Calls},
 };
 use crate::{
-    ActorSystem, MethodInfo,
+    ActorSystem, MethodInfo, ResultHandler,
     call::{
         enqueue::{Stop, panicked},
         frame::{MethodKind, as_method},
@@ -42,6 +42,13 @@ pub(super) struct ClonerActivity<S: ActorSystem> {
     unchecked: VecDeque<Envelope<S>>,
     /// The latest request to stop, which the running calls have received.
     stop: Stop,
+}
+
+/// What an activity without a task needs now.
+pub(super) enum Need {
+    Nothing,
+    Task,
+    End,
 }
 
 /// Nothing in it is structurally pinned.
@@ -244,6 +251,46 @@ impl<S: ActorSystem> ClonerActivity<S> {
             for (behind, _) in &mut self.marks {
                 *behind = self.next_number;
             }
+        }
+    }
+}
+
+/// The steps of an activity that has no task: see `parked.rs`.
+impl<S: ActorSystem> ClonerActivity<S> {
+    /// Hands out a job that has not been in the mailbox. Returns it if it has to wait there.
+    pub(super) fn try_hand_out(&mut self, job: Box<Job<S>>) -> Option<Box<Job<S>>> {
+        let room = self.calls.room();
+        if room.calls == 0 || room.places == 0 || self.front.mailbox.needs_attention() {
+            return Some(job);
+        }
+        let Some(mut original) = self.original.take() else { return Some(job) };
+        // The user's `Clone` may block, like a method.
+        S::ResultHandler::on_begin();
+        self.hand_out(job, &mut original);
+        self.original = Some(original);
+        None
+    }
+
+    /// Returns what the activity needs. `waker` is woken when that may have changed.
+    pub(super) fn listen(&self, waker: &Waker) -> Need {
+        let is_each_end_needed = false;
+        self.calls.listen(waker, is_each_end_needed);
+        if self.front.mailbox.poll_stop_now(waker) || self.front.mailbox.needs_attention() {
+            Need::Task
+        } else if self.calls.stop_listening_if_idle() {
+            Need::End
+        } else {
+            Need::Nothing
+        }
+    }
+
+    pub(super) fn spawn(self: Box<Self>) {
+        self.front.clone().go_on_in_task(Box::into_pin(self));
+    }
+
+    pub(super) fn end(mut self) {
+        if let Some(original) = self.original.take() {
+            self.front.give_back(original);
         }
     }
 }

@@ -4,6 +4,8 @@
 //! runs on the strand has exclusive access to all actors of the dispatcher. It may take the state of any idle one, and
 //! such a call needs no queue. The actors run in the context in which the strand is polled.
 
+mod runtime_thread;
+
 use std::{
     cell::Cell,
     collections::VecDeque,
@@ -27,7 +29,6 @@ use super::{
     future_set::FutureSet,
     inline::begin_to_run,
     pool::{Ready, ReadyPool},
-    runtime_thread,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
 };
 use crate::{
@@ -49,7 +50,7 @@ use crate::{
 /// Assign actors to it with [`SpawnOptions::dispatcher`](crate::SpawnOptions::dispatcher). It ends when all its handles and
 /// all its actors are gone. Their hooks, their `Drop` and the constructors of supervised actors take turns like methods.
 ///
-#[doc = include_str!("../examples/dispatcher.md")]
+#[doc = include_str!("../../examples/dispatcher.md")]
 #[derive(Clone)]
 pub struct Dispatcher(Arc<DispatcherHandle>);
 

@@ -1,0 +1,198 @@
+//! The threads that are added to a runtime, and how many of them may work.
+//!
+//! A method may take long because it computes, because the machine is busy, or because it blocks. Many threads help only
+//! in the last case. Linux reports which threads sleep. On other systems, the time of a poll has to tell.
+
+use std::{
+    fs,
+    path::Path,
+    sync::Arc,
+    thread::{self, Thread, ThreadId},
+    time::Duration,
+};
+
+use actor_wire::Instant;
+
+/// The threads that may work while none is stuck. One would be enough, but it often gets the core of a busy worker.
+const WORKING_MIN: usize = 2;
+/// The threads that may work while none blocks. They let quick calls pass long ones.
+const COMPUTING_MAX: usize = 6;
+/// Added threads are tokio's threads for blocking work, of which there are 512 by default. File I/O and DNS need some, too.
+const ADDED_MAX: usize = 128;
+
+/// A thread is *stuck* once its poll has taken this long.
+const STUCK_TIME: Duration = Duration::from_micros(100);
+/// After this time a poll counts as blocking, if the system does not report whether its thread sleeps.
+const UNREPORTED_TIME_MAX: Duration = Duration::from_millis(1);
+/// After this time a poll counts as blocking although it computes, because it may be waiting in a loop.
+const COMPUTING_TIME_MAX: Duration = Duration::from_millis(250);
+/// How many looks in a row have to find that most stuck threads block. A short lock also puts threads to sleep, if the
+/// system has interrupted its holder.
+const BLOCKING_LOOKS: u32 = 10;
+/// If a thread has not started within this time, the program has used up tokio's threads for blocking work.
+const START_TIME_MAX: Duration = Duration::from_millis(100);
+
+pub(super) struct AddedThreads {
+    threads: Vec<AddedThread>,
+    /// The threads that are parked. The latest one goes first, so that the same few do the work, and keep their cores.
+    idle: Vec<Thread>,
+    /// Set from the request for a thread until its start. Only one is requested at a time, however slowly it starts.
+    requested_at: Option<Instant>,
+    /// How many threads may work at present.
+    allowed: usize,
+    allowed_min: usize,
+    /// How many looks in a row have found threads that block, up to `BLOCKING_LOOKS`.
+    blocking_looks: u32,
+}
+
+#[derive(Clone)]
+pub(super) struct AddedThread {
+    id: ThreadId,
+    /// The file in which Linux reports the state of the thread.
+    report: Option<Arc<Path>>,
+    poll_began: Option<Instant>,
+}
+
+/// The threads that are stuck. They are examined without the queue's lock, which would put them to sleep.
+pub(super) struct StuckThreads {
+    threads: Vec<AddedThread>,
+    were_blocking: bool,
+}
+
+pub(super) struct ThreadsLook {
+    stuck: usize,
+    are_most_blocking: bool,
+}
+
+/// How one more thread gets to work.
+pub(super) enum Helper {
+    Parked(Thread),
+    New,
+}
+
+impl AddedThreads {
+    pub(super) fn new(workers: usize) -> Self {
+        let allowed = workers.min(WORKING_MIN);
+        Self {
+            threads: Vec::new(),
+            idle: Vec::new(),
+            requested_at: None,
+            allowed,
+            allowed_min: allowed,
+            blocking_looks: 0,
+        }
+    }
+
+    /// Counts one more thread as working, if that is allowed. The caller wakes or starts it.
+    pub(super) fn find_helper(&mut self) -> Option<Helper> {
+        if self.working() >= self.allowed {
+            return None;
+        }
+        if let Some(thread) = self.idle.pop() {
+            return Some(Helper::Parked(thread));
+        }
+        if self.requested_at.is_some() {
+            return None;
+        }
+        self.requested_at = Some(Instant::now());
+        Some(Helper::New)
+    }
+
+    /// Returns `true` if the runtime has no thread to add.
+    pub(super) fn are_used_up(&self) -> bool {
+        self.requested_at.is_some_and(|requested_at| requested_at.elapsed() > START_TIME_MAX)
+    }
+
+    pub(super) fn are_too_many(&self) -> bool {
+        self.working() > self.allowed
+    }
+
+    pub(super) fn add(&mut self, thread: AddedThread) {
+        self.requested_at = None;
+        self.threads.push(thread);
+    }
+
+    pub(super) fn remove(&mut self, thread: &Thread) {
+        self.threads.retain(|added| added.id != thread.id());
+        self.idle.retain(|idle| idle.id() != thread.id());
+    }
+
+    pub(super) fn set_idle(&mut self, thread: &Thread) {
+        self.idle.push(thread.clone());
+    }
+
+    pub(super) fn is_idle(&self, thread: &Thread) -> bool {
+        self.idle.iter().any(|idle| idle.id() == thread.id())
+    }
+
+    pub(super) fn set_poll_began(&mut self, thread: &Thread, began: Option<Instant>) {
+        if let Some(added) = self.threads.iter_mut().find(|added| added.id == thread.id()) {
+            added.poll_began = began;
+        }
+    }
+
+    /// Begins a look. Called at intervals, while work waits for a thread.
+    pub(super) fn stuck(&self) -> StuckThreads {
+        let threads = self.threads.iter().filter(|thread| thread.poll_time() > STUCK_TIME).cloned().collect();
+        StuckThreads { threads, were_blocking: self.blocking_looks == BLOCKING_LOOKS }
+    }
+
+    /// Ends a look, and decides how many threads may work.
+    pub(super) fn adjust(&mut self, found: &ThreadsLook) {
+        if found.are_most_blocking {
+            self.blocking_looks = BLOCKING_LOOKS.min(self.blocking_looks + 1);
+        } else {
+            self.blocking_looks = 0;
+        }
+        let allowed_max = if self.blocking_looks == BLOCKING_LOOKS { ADDED_MAX } else { COMPUTING_MAX };
+        // The waiting calls are likely to get stuck, too. So the number doubles with each look.
+        self.allowed = allowed_max.min(self.allowed_min + 2 * found.stuck);
+    }
+
+    /// Ends a row of looks, because no work waits. Methods that have blocked keep their threads for the next burst.
+    pub(super) fn end_looks(&mut self) {
+        if self.blocking_looks < BLOCKING_LOOKS {
+            self.blocking_looks = 0;
+        }
+    }
+
+    fn working(&self) -> usize {
+        self.threads.len() - self.idle.len()
+    }
+}
+
+impl StuckThreads {
+    pub(super) fn examine(self) -> ThreadsLook {
+        // Once methods are known to block, there are too many threads to ask the system about each.
+        let blocking = self.threads.iter().filter(|thread| self.were_blocking || thread.blocks()).count();
+        let stuck = self.threads.len();
+        ThreadsLook { stuck, are_most_blocking: 2 * blocking > stuck }
+    }
+}
+
+impl AddedThread {
+    pub(super) fn current() -> Self {
+        let report = if cfg!(target_os = "linux") { fs::canonicalize("/proc/thread-self/stat").ok() } else { None };
+        Self { id: thread::current().id(), report: report.map(Arc::from), poll_began: None }
+    }
+
+    fn poll_time(&self) -> Duration {
+        self.poll_began.map_or(Duration::ZERO, |began| began.elapsed())
+    }
+
+    fn blocks(&self) -> bool {
+        match self.is_asleep() {
+            Some(true) => true,
+            Some(false) => self.poll_time() > COMPUTING_TIME_MAX,
+            None => self.poll_time() > UNREPORTED_TIME_MAX,
+        }
+    }
+
+    /// Returns `false` if the thread runs, or waits for a core. See proc_pid_stat(5).
+    fn is_asleep(&self) -> Option<bool> {
+        let report = fs::read(self.report.as_ref()?).ok()?;
+        // The state follows the thread's name, which stands in brackets, and may contain any bytes.
+        let after_name = report.rsplit(|byte| *byte == b')').next()?;
+        Some(!after_name.starts_with(b" R"))
+    }
+}
