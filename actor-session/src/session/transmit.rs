@@ -194,6 +194,16 @@ impl Session {
             || (length >= SEND_LENGTH && (messages >= SEND_MESSAGES || length >= SEND_LENGTH_MAX))
     }
 
+    /// Returns `true` if it is not worth waiting for more messages: there are enough for a write, there is nothing to
+    /// send, or only the timer or the end of the session has needed the writer.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_batch_complete(&self) -> bool {
+        let has_enough = self.wire.main.output.messages() >= SEND_MESSAGES;
+        let is_first_call = self.timeout_moved && self.flights.in_flight() <= 1;
+        has_enough || is_first_call || !self.wants_transmit() || self.is_closed()
+    }
+
     /// Returns the number of callers that have not taken their replies yet.
     #[must_use]
     #[inline]

@@ -200,7 +200,8 @@ impl NodeReply {
             InboundKind::Cast(_) => return,
         };
         self.link.no_longer_running(key);
-        let is_taken = self.link.with(|session| {
+        let is_slow_to_drop = body.has_many_parts();
+        let is_taken = self.link.with_reply(|session| {
             body.fit(session.reads(), session.agreed().message_length_max);
             let length = body.len() as u64;
             let limit = self.link.room_for_reply(session, body.len());
@@ -216,6 +217,8 @@ impl NodeReply {
         });
         if !is_taken {
             self.link.inner.statistics.late_reply();
+        } else if is_slow_to_drop {
+            self.link.send_reply_early();
         }
     }
 

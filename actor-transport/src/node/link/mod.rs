@@ -7,6 +7,7 @@ pub(crate) mod leaving;
 pub(crate) mod memory;
 pub(crate) mod reader;
 pub(crate) mod reader_state;
+mod replies;
 pub(crate) mod session_order;
 pub(crate) mod shared_session;
 pub(crate) mod takeover;

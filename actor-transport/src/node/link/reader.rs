@@ -225,6 +225,8 @@ fn serve_turn(link: &Arc<PeerLink>, reader: Box<ReaderState>) -> AfterServing {
 ///
 /// With one thread, they are simply woken in order. That saves the system call which tokio makes for tasks that yield.
 async fn wake(link: &PeerLink, callers: &mut Vec<Waker>) {
+    // One task may wait for several replies, as in `join_all`.
+    callers.dedup_by(|next, before| next.will_wake(before));
     if let [caller] = &mut callers[..] {
         caller.wake_by_ref();
         callers.clear();

@@ -60,10 +60,8 @@ async fn write(guard: LinkGuard, number: u32) {
     // `true` if the link has closed and all its data was sent.
     let is_flushed = loop {
         let is_timer = woken_by == WokenBy::Timer;
-        // Callers that are ready to run append their calls first, so that one write sends all of them. The writer does
-        // not yield for that if the last of the peer's calls has ended, and no caller is expected.
-        let is_complete = link.writer_turns.take_hurry() && !link.session.expects_callers();
-        let yields = if is_timer || is_complete { 0 } else { YIELDS_MAX };
+        // Callers that are ready to run append their calls first, so that one write sends all of them.
+        let yields = if is_batch_complete(link) || is_timer { 0 } else { YIELDS_MAX };
         for _ in 0..yields {
             yield_now().await;
             if !link.session.expects_callers() {
@@ -150,6 +148,14 @@ async fn write(guard: LinkGuard, number: u32) {
     let _ = timeout(link.inner.limits.write_stall_max, closed).await;
     // This also records that the writer has ended.
     drop(guard);
+}
+
+/// Returns `true` if the writer should not yield to tasks that might add to its write.
+fn is_batch_complete(link: &PeerLink) -> bool {
+    let has_last_reply = link.writer_turns.take_hurry();
+    // With several workers, a yield wakes another one, which costs about as much as a write.
+    let is_yield_wasted = || link.inner.runtimes.has_workers && link.session.peek(Session::is_batch_complete);
+    (has_last_reply || is_yield_wasted()) && !link.session.expects_callers()
 }
 
 /// Returns how long the transport may take no bytes. An open link may have a limit of its own, but a closed one
