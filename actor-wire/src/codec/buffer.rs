@@ -1,6 +1,6 @@
 //! The buffer that encoders write to.
 
-use std::{cell::RefCell, io};
+use std::{cell::RefCell, io, num::NonZeroUsize};
 
 use bytes::Bytes;
 
@@ -26,8 +26,8 @@ pub struct EncodeBuffer {
     /// Chained byte strings, each with the offset in `bytes` that it stands before.
     chained: Vec<(usize, Bytes)>,
     chained_length: usize,
-    /// `true` if `bytes` has come from `message_buffer`, and returns there when the message is sent.
-    has_spare_memory: bool,
+    /// The capacity that `message_buffer` has given to `bytes`, if it has.
+    spare_capacity: Option<NonZeroUsize>,
     /// The position of the stack at which the latest value was first written in an unexpected way, or 0.
     pub(super) doubted_at: usize,
     /// `true` if the only doubt about that value is whether its IPv6 socket addresses have scopes.
@@ -52,7 +52,7 @@ impl EncodeBuffer {
             bytes,
             chained: Vec::new(),
             chained_length: 0,
-            has_spare_memory: false,
+            spare_capacity: None,
             doubted_at: 0,
             doubts_only_scopes: false,
             substitutes: Substitutes::default(),
@@ -212,7 +212,7 @@ impl EncodeBuffer {
         let room = self.bytes.capacity() - self.bytes.len();
         if slice.len() > room.max(POOLED_CAPACITY_MAX) {
             message_buffer::grow(&mut self.bytes, slice.len());
-            self.has_spare_memory = true;
+            self.spare_capacity = NonZeroUsize::new(self.bytes.capacity());
         }
         self.put_slice(slice);
     }
@@ -294,7 +294,13 @@ impl EncodeBuffer {
     #[must_use]
     #[inline]
     pub fn has_many_parts(&self) -> bool {
-        self.bytes.len() > POOLED_CAPACITY_MAX && !self.has_spare_memory
+        self.bytes.len() > POOLED_CAPACITY_MAX && !self.has_spare_memory()
+    }
+
+    /// Returns `true` if the memory returns to `message_buffer`. If it has grown since, the next message would not find it.
+    #[inline]
+    fn has_spare_memory(&self) -> bool {
+        self.spare_capacity.is_some_and(|capacity| capacity.get() == self.bytes.capacity())
     }
 
     /// Returns `true` if nothing was appended yet.
@@ -328,8 +334,9 @@ impl EncodeBuffer {
     #[must_use]
     pub fn into_segments(mut self) -> Segments {
         let chained = std::mem::take(&mut self.chained);
+        let is_spare = self.has_spare_memory();
         let copied = std::mem::take(&mut self.bytes);
-        let bytes = if self.has_spare_memory { message_buffer::message(copied) } else { Bytes::from(copied) };
+        let bytes = if is_spare { message_buffer::message(copied) } else { Bytes::from(copied) };
         let mut segments = Vec::with_capacity(chained.len().saturating_mul(2).saturating_add(1));
         let mut start = 0;
         for (before, long_string) in chained {
@@ -496,6 +503,16 @@ mod tests {
     }
 
     #[test]
+    fn memory_that_has_grown_behind_a_large_string_is_not_kept() {
+        let mut buffer = EncodeBuffer::new();
+        buffer.put_string(&vec![7; 250_000]);
+        buffer.put_slice(&[7; 3000]);
+        assert!(buffer.has_spare_memory());
+        buffer.put_slice(&vec![7; 100_000]);
+        assert!(!buffer.has_spare_memory());
+    }
+
+    #[test]
     fn no_piece_is_empty() {
         let mut buffer = EncodeBuffer::new();
         for _ in 0..2 {
@@ -528,7 +545,7 @@ mod tests {
                     bytes: Vec::with_capacity(capacity),
                     chained: Vec::new(),
                     chained_length: 0,
-                    has_spare_memory: false,
+                    spare_capacity: None,
                     doubted_at: 0,
                     doubts_only_scopes: false,
                     substitutes: Substitutes::default(),
