@@ -88,11 +88,20 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Runs a task of the actor, on its dispatcher if it has one. Without a runtime the task is dropped.
     pub(crate) fn run_task(&self, task: BoxFuture<'static, ()>) {
+        self.run_task_for(None, task);
+    }
+
+    /// Runs a task that begins with `method`, if that is known.
+    #[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a page adds no threads"))]
+    pub(super) fn run_task_for(&self, method: Option<&'static MethodInfo>, task: BoxFuture<'static, ()>) {
         let _runtime = self.enter_runtime();
         match self.dispatcher() {
             Some(dispatcher) => dispatcher.execute(&self.system, task),
             #[cfg(not(target_family = "wasm"))]
-            None if self.is_worker() => drop(self.system.execute(keep_spare(self.system.unguarded(), task))),
+            None if self.is_worker() => {
+                let estimate = method.map_or(Estimate::UNKNOWN, |method| self.estimate(method));
+                drop(self.system.execute(keep_spare(self.system.unguarded(), task, estimate)));
+            }
             None => drop(self.system.execute(task)),
         }
     }

@@ -14,7 +14,7 @@ use std::{
 
 use actor_wire::{drop_safely, lock, now, runtime::try_id};
 
-use super::{ActorCell, CellState, PendingMethod, activity::Runner};
+use super::{ActorCell, CellState, Envelope, PendingMethod, activity::Runner};
 use crate::{
     ActorSystem, Terminated,
     call::frame::{as_method, notice_yield},
@@ -62,21 +62,28 @@ impl<S: ActorSystem> ActorTask<S> {
     /// Starts the task. Without a runtime it is dropped, which fails the calls and ends the actor.
     pub(super) fn spawn(self) {
         let cell = self.cell.clone();
+        let method = match &self.rest {
+            Some(Rest::Jobs(state)) => state.first.as_ref().and_then(Envelope::method),
+            _ => None,
+        };
         // A tokio worker keeps a newly spawned task for itself, so a method that blocks next would strand it. That
         // cannot happen outside a task.
         let may_be_stranded = has_other_workers(cell.system.settings()) && try_id().is_some();
         if cell.dispatcher().is_some() || !may_be_stranded {
-            return cell.run_task(Box::pin(self.run()));
+            return cell.run_task_for(method, Box::pin(self.run()));
         }
         let unstarted = Arc::new(UnstartedTask(Mutex::new(Some(self))));
         note_task(Arc::<UnstartedTask<S>>::downgrade(&unstarted));
-        cell.run_task(Box::pin(async move {
-            let task = unstarted.take();
-            drop(unstarted);
-            if let Some(task) = task {
-                task.run().await;
-            }
-        }));
+        cell.run_task_for(
+            method,
+            Box::pin(async move {
+                let task = unstarted.take();
+                drop(unstarted);
+                if let Some(task) = task {
+                    task.run().await;
+                }
+            }),
+        );
     }
 
     /// Returns the future of the task.

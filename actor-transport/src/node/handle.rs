@@ -197,8 +197,8 @@ impl Node {
     ///   `ctx.spawn_task` outlives its call. A method may call its own server.
     /// - **Limits.** Up to 65,536 calls run at once, of which up to 128 have not reached their first await. Further ones wait in
     ///   the mailbox. To keep working under overload, the server needs [a lower limit](Self::spawn_cloned_with).
-    /// - **Threads.** Methods may compute or block, and the node adds threads as for a [pool](Self::spawn_pool). While all 128
-    ///   of these block, further calls of the node's cloned servers and pools wait.
+    /// - **Threads.** Methods may compute or block, and the node adds threads as for a [pool](Self::spawn_pool). If more than 128
+    ///   block for long, after an await or in several servers, connections stall. Use a pool for those.
     /// - **`when`.** Conditions are checked on the original, and again after each call. Methods with a condition begin one after
     ///   the other: each has returned or reached an await before the next condition is checked.
     /// - **Ends.** `stop` lets the running calls finish, which may still call the server's methods without a condition. `kill`

@@ -42,6 +42,13 @@ impl Workshop {
     }
 
     #[distributed]
+    fn compute_and_count(&self) {
+        let began = Instant::now();
+        while began.elapsed() < 40 * MS {}
+        self.0.inside.fetch_add(1, SeqCst);
+    }
+
+    #[distributed]
     fn echo(&self, number: usize) -> usize {
         number
     }
@@ -156,23 +163,57 @@ fn a_server_that_never_blocks_needs_at_most_eight_added_threads() {
 }
 
 #[test]
-fn calls_beyond_128_added_threads_wait_and_leave_the_runtime_running() {
+fn calls_that_block_get_128_added_threads_and_no_more() {
     for workers in [1, 3] {
-        run(workers, 512, async move {
+        let (runtime, started) = runtime(workers, 512);
+        let node = runtime.block_on(node());
+        let workshop = Workshop::default();
+        let servers = [node.spawn_cloned(workshop.clone()), node.spawn_cloned(workshop.clone())];
+        for server in servers.iter().cycle().take(400) {
+            server.block_after_await().send().unwrap();
+        }
+        // In the end they take the last worker, too, so that nothing runs.
+        let began = Instant::now();
+        while workshop.0.inside.load(SeqCst) < 128 + workers && began.elapsed() < LONG {
+            thread::sleep(MS);
+        }
+        let counts = [workshop.0.inside.load(SeqCst), started.load(SeqCst)];
+        workshop.0.door.set(()).unwrap();
+        assert_eq!(counts, [128 + workers; 2]);
+        runtime.block_on(workshop.until_inside(400));
+    }
+}
+
+#[test]
+fn a_call_runs_although_all_added_threads_wait_for_it() {
+    for workers in [1, 2] {
+        run(workers, 512, async {
             let node = node().await;
-            let workshop = Workshop::default();
-            let servers = [node.spawn_cloned(workshop.clone()), node.spawn_cloned(workshop.clone())];
-            for server in servers.iter().cycle().take(400) {
-                server.block_after_await().send().unwrap();
-            }
-            let at_once = 128 + workers - 1;
-            workshop.until_inside(at_once).await;
-            client_of(&node, &node.spawn(Workshop::default())).await;
-            assert_eq!(workshop.0.inside.load(SeqCst), at_once);
-            workshop.0.door.set(()).unwrap();
-            workshop.until_inside(400).await;
+            let [inner, outer @ ..] = [(); 3].map(|()| node.spawn_cloned(Workshop::default()));
+            let calls = outer.iter().cycle().take(300).map(|server| server.call_in_place(inner.clone()).into_future());
+            assert_eq!(join_all(calls).await, vec![Ok(7); 300]);
         });
     }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_quick_call_passes_long_ones_that_wait() {
+    run(1, 512, async {
+        let node = node().await;
+        let workshop = Workshop::default();
+        let slow = node.spawn_cloned(workshop.clone());
+        let quick = node.spawn_cloned(Workshop::default());
+        let burst = || join_all((0..100).map(|_| slow.compute_and_count().into_future()));
+        // The first burst shows that the method is long.
+        burst().await;
+        let (_, ended) = tokio::join!(burst(), async {
+            workshop.until_inside(101).await;
+            quick.echo(1).await.unwrap();
+            workshop.0.inside.load(SeqCst) - 100
+        });
+        assert!(ended < 80, "it has waited for {ended} calls");
+    });
 }
 
 #[test]
@@ -183,7 +224,7 @@ fn calls_that_block_briefly_get_more_threads() {
             let server = node.spawn_cloned(Workshop::default());
             let mut most = 0;
             while most < 16 {
-                let replies = join_all((0..200).map(|_| server.nap().into_future())).await;
+                let replies = join_all((0..24).map(|_| server.nap().into_future())).await;
                 most = replies.into_iter().map(Result::unwrap).max().unwrap();
             }
         });

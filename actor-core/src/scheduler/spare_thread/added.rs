@@ -15,7 +15,7 @@ use actor_wire::Instant;
 
 /// The threads that may work while none is stuck. One would be enough, but it often gets the core of a busy worker.
 const WORKING_MIN: usize = 2;
-/// The threads that may work while none blocks. They let quick calls pass long ones.
+/// The threads that may work while none blocks. They let other calls pass a few long ones.
 const COMPUTING_MAX: usize = 6;
 /// Added threads are tokio's threads for blocking work, of which there are 512 by default. File I/O and DNS need some, too.
 const ADDED_MAX: usize = 128;
@@ -25,12 +25,12 @@ const STUCK_TIME: Duration = Duration::from_micros(100);
 /// After this time a poll counts as blocking, if the system does not report whether its thread sleeps.
 const UNREPORTED_TIME_MAX: Duration = Duration::from_millis(1);
 /// After this time a poll counts as blocking although it computes, because it may be waiting in a loop.
-const COMPUTING_TIME_MAX: Duration = Duration::from_millis(250);
-/// How many looks in a row have to find that most stuck threads block. A short lock also puts threads to sleep, if the
+const COMPUTING_TIME_MAX: Duration = Duration::from_secs(1);
+/// How many more looks have to find blocking threads than computing ones. A short lock also puts threads to sleep, if the
 /// system has interrupted its holder.
-const BLOCKING_LOOKS: u32 = 10;
-/// If a thread has not started within this time, the program has used up tokio's threads for blocking work.
-const START_TIME_MAX: Duration = Duration::from_millis(100);
+const EVIDENCE_MIN: u32 = 10;
+/// How long work waits for a thread that does not start, or for one of `ADDED_MAX` threads that all block.
+const PATIENCE: Duration = Duration::from_millis(100);
 
 pub(super) struct AddedThreads {
     threads: Vec<AddedThread>,
@@ -41,8 +41,8 @@ pub(super) struct AddedThreads {
     /// How many threads may work at present.
     allowed: usize,
     allowed_min: usize,
-    /// How many looks in a row have found threads that block, up to `BLOCKING_LOOKS`.
-    blocking_looks: u32,
+    /// Rises with each look that finds blocking threads, and falls with each one that finds computing threads.
+    evidence: u32,
 }
 
 #[derive(Clone)]
@@ -54,10 +54,7 @@ pub(super) struct AddedThread {
 }
 
 /// The threads that are stuck. They are examined without the queue's lock, which would put them to sleep.
-pub(super) struct StuckThreads {
-    threads: Vec<AddedThread>,
-    were_blocking: bool,
-}
+pub(super) struct StuckThreads(Vec<AddedThread>);
 
 pub(super) struct ThreadsLook {
     stuck: usize,
@@ -73,14 +70,7 @@ pub(super) enum Helper {
 impl AddedThreads {
     pub(super) fn new(workers: usize) -> Self {
         let allowed = workers.min(WORKING_MIN);
-        Self {
-            threads: Vec::new(),
-            idle: Vec::new(),
-            requested_at: None,
-            allowed,
-            allowed_min: allowed,
-            blocking_looks: 0,
-        }
+        Self { threads: Vec::new(), idle: Vec::new(), requested_at: None, allowed, allowed_min: allowed, evidence: 0 }
     }
 
     /// Counts one more thread as working, if that is allowed. The caller wakes or starts it.
@@ -98,9 +88,13 @@ impl AddedThreads {
         Some(Helper::New)
     }
 
-    /// Returns `true` if the runtime has no thread to add.
+    /// Returns `true` if work may wait for an added thread in vain. The program may have taken all of tokio's threads for
+    /// blocking work, or the added ones may all wait for that very work.
     pub(super) fn are_used_up(&self) -> bool {
-        self.requested_at.is_some_and(|requested_at| requested_at.elapsed() > START_TIME_MAX)
+        match self.requested_at {
+            Some(requested_at) => requested_at.elapsed() > PATIENCE,
+            None => self.working() == ADDED_MAX && self.threads.iter().all(|thread| thread.poll_time() > PATIENCE),
+        }
     }
 
     pub(super) fn are_too_many(&self) -> bool {
@@ -133,27 +127,19 @@ impl AddedThreads {
 
     /// Begins a look. Called at intervals, while work waits for a thread.
     pub(super) fn stuck(&self) -> StuckThreads {
-        let threads = self.threads.iter().filter(|thread| thread.poll_time() > STUCK_TIME).cloned().collect();
-        StuckThreads { threads, were_blocking: self.blocking_looks == BLOCKING_LOOKS }
+        StuckThreads(self.threads.iter().filter(|thread| thread.poll_time() > STUCK_TIME).cloned().collect())
     }
 
     /// Ends a look, and decides how many threads may work.
     pub(super) fn adjust(&mut self, found: &ThreadsLook) {
         if found.are_most_blocking {
-            self.blocking_looks = BLOCKING_LOOKS.min(self.blocking_looks + 1);
-        } else {
-            self.blocking_looks = 0;
+            self.evidence = EVIDENCE_MIN.min(self.evidence + 1);
+        } else if found.stuck > 0 {
+            self.evidence = self.evidence.saturating_sub(1);
         }
-        let allowed_max = if self.blocking_looks == BLOCKING_LOOKS { ADDED_MAX } else { COMPUTING_MAX };
+        let allowed_max = if self.evidence == EVIDENCE_MIN { ADDED_MAX } else { COMPUTING_MAX };
         // The waiting calls are likely to get stuck, too. So the number doubles with each look.
         self.allowed = allowed_max.min(self.allowed_min + 2 * found.stuck);
-    }
-
-    /// Ends a row of looks, because no work waits. Methods that have blocked keep their threads for the next burst.
-    pub(super) fn end_looks(&mut self) {
-        if self.blocking_looks < BLOCKING_LOOKS {
-            self.blocking_looks = 0;
-        }
     }
 
     fn working(&self) -> usize {
@@ -163,10 +149,11 @@ impl AddedThreads {
 
 impl StuckThreads {
     pub(super) fn examine(self) -> ThreadsLook {
-        // Once methods are known to block, there are too many threads to ask the system about each.
-        let blocking = self.threads.iter().filter(|thread| self.were_blocking || thread.blocks()).count();
-        let stuck = self.threads.len();
-        ThreadsLook { stuck, are_most_blocking: 2 * blocking > stuck }
+        let stuck = self.0.len();
+        // Asking the system about each of many threads would keep the spare worker busy.
+        let sample = stuck.min(COMPUTING_MAX);
+        let blocking = self.0.iter().take(sample).filter(|thread| thread.blocks()).count();
+        ThreadsLook { stuck, are_most_blocking: 2 * blocking > sample }
     }
 }
 

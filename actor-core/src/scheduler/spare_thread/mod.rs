@@ -7,6 +7,7 @@
 //! Few added threads are enough to use all cores. More are added only in place of those that block (`added.rs`).
 
 mod added;
+mod lines;
 mod loan;
 mod queue;
 
@@ -18,11 +19,15 @@ use std::{
 
 pub(super) use self::queue::SpareThread;
 use self::{loan::Lender, queue::Polled};
-use super::{actor_runtime::ActorRuntime, inline::is_worker, pool::PoolRuntime};
+use super::{actor_runtime::ActorRuntime, estimate::Estimate, inline::is_worker, pool::PoolRuntime};
 use crate::{ActorSystem, BoxFuture, Settings};
 
-/// Returns a task that runs `work`, but not on the last worker of its runtime.
-pub(crate) fn keep_spare<S: ActorSystem>(system: S, work: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+/// Returns a task that runs `work`, but not on the last worker of its runtime. `estimate` is that of its first method.
+pub(crate) fn keep_spare<S: ActorSystem>(
+    system: S,
+    work: BoxFuture<'static, ()>,
+    estimate: Estimate,
+) -> BoxFuture<'static, ()> {
     let mut own_work = Some(work);
     let mut lent_work: Option<Lender> = None;
     Box::pin(poll_fn(move |cx| {
@@ -32,7 +37,7 @@ pub(crate) fn keep_spare<S: ActorSystem>(system: S, work: BoxFuture<'static, ()>
         }
         let Some(work) = own_work.take() else { return Poll::Ready(()) };
         let polled = match spare_thread_of(system.settings()) {
-            Some(spare_thread) => spare_thread.poll(&system, work, cx),
+            Some(spare_thread) => spare_thread.poll(&system, work, estimate, cx),
             None => Polled::of(work, cx),
         };
         match polled {

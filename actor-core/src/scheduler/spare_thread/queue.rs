@@ -1,7 +1,6 @@
 //! The work that waits for a thread, and the two ways on which it leaves: to a worker, or to an added thread.
 
 use std::{
-    collections::VecDeque,
     mem,
     sync::{Arc, Mutex, MutexGuard},
     task::{Context, Poll, Waker},
@@ -16,11 +15,13 @@ use actor_wire::{
 
 use super::{
     added::{AddedThread, AddedThreads, Helper},
+    lines::Lines,
     loan::{Lender, LentWork, lend},
 };
 use crate::{
     ActorSystem, BoxFuture, catch_panic,
     scheduler::{
+        estimate::Estimate,
         inline::is_worker,
         next_task::{HeldWakes, note_poll, release_stranded, wake_after_methods},
     },
@@ -45,7 +46,7 @@ struct QueueState {
     workers: usize,
     /// The workers that poll the work of pools.
     taken: usize,
-    queue: VecDeque<LentWork>,
+    queue: Lines,
     /// `true` if a worker is likely to be free in a moment.
     are_workers_quick: bool,
     added: AddedThreads,
@@ -82,7 +83,7 @@ impl SpareThread {
         let state = QueueState {
             workers,
             taken: 0,
-            queue: VecDeque::new(),
+            queue: Lines::default(),
             are_workers_quick: false,
             added: AddedThreads::new(workers),
             is_watched: false,
@@ -103,6 +104,7 @@ impl SpareThread {
         self: &Arc<Self>,
         system: &impl ActorSystem,
         work: BoxFuture<'static, ()>,
+        estimate: Estimate,
         cx: &mut Context<'_>,
     ) -> Polled {
         // This may wake another worker, which should not find this one taken yet.
@@ -117,7 +119,7 @@ impl SpareThread {
         }
         if state.is_last_worker() && !state.added.are_used_up() {
             let (lender, lent) = lend(work, cx.waker());
-            state.queue.push_back(lent);
+            state.queue.push(lent, estimate);
             let was_watched = mem::replace(&mut state.is_watched, true);
             self.get_help(state);
             if !was_watched {
@@ -134,12 +136,12 @@ impl SpareThread {
         polled
     }
 
-    /// Passes this worker on to the work that has waited longest.
+    /// Passes this worker on to the next work in the queue.
     fn free_worker(&self, held: HeldWakes, poll_time: Duration) {
         let mut state = self.state();
         state.taken -= 1;
         state.are_workers_quick = state.workers > 1 && poll_time < QUICK_TIME_MAX;
-        let next = state.queue.pop_front();
+        let next = state.queue.pop();
         end_poll(state, held);
         if let Some(next) = next {
             next.give_back();
@@ -195,7 +197,7 @@ impl SpareThread {
                 state = self.state();
             }
         }
-        let work = state.queue.pop_front();
+        let work = state.queue.pop();
         state.added.set_poll_began(thread, Some(Instant::now()));
         self.get_help(state);
         work
@@ -213,7 +215,6 @@ impl SpareThread {
         let held = HeldWakes::always();
         state.release_held(&held);
         if state.queue.is_empty() {
-            state.added.end_looks();
             state.is_watched = false;
             drop(state);
             return false;
@@ -226,7 +227,7 @@ impl SpareThread {
         state.added.adjust(&found);
         state.are_workers_quick = false;
         // Without added threads, it is better to take the last worker than to serve no calls.
-        let next = if state.added.are_used_up() { state.queue.pop_front() } else { None };
+        let next = if state.added.are_used_up() { state.queue.pop() } else { None };
         self.get_help(state);
         if let Some(next) = next {
             next.give_back();
@@ -258,12 +259,9 @@ impl Drop for Watcher {
     fn drop(&mut self) {
         let Some(spare_thread) = &self.0 else { return };
         let mut state = spare_thread.state();
-        let queue = mem::take(&mut state.queue);
+        state.is_watched = false;
         let held = mem::take(&mut state.held);
         drop(state);
-        for work in queue {
-            work.give_back();
-        }
         for task in held {
             task.wake();
         }
@@ -284,7 +282,7 @@ impl QueueState {
 /// Holds back the wakes of a poll until half of the queued work is done. The callers can then call again in time.
 fn end_poll(mut state: MutexGuard<'_, QueueState>, held: HeldWakes) {
     state.held_polls += 1;
-    if state.held_polls < state.queue.len() {
+    if state.is_watched && state.held_polls < state.queue.len() {
         held.move_to(&mut state.held);
     } else {
         state.release_held(&held);
