@@ -44,6 +44,40 @@ fn variants_after_a_skipped_one_arrive_as_themselves() {
 }
 
 #[test]
+fn an_element_that_would_change_is_refused_whatever_its_neighbours_are() {
+    #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+    struct Retries {
+        #[serde(skip_serializing_if = "Option::is_none", default = "once")]
+        count: Option<u32>,
+    }
+    fn once() -> Option<u32> {
+        Some(1)
+    }
+    #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+    #[serde(untagged)]
+    enum Place {
+        OnLine { x: u32 },
+        OnPlane { x: u32, y: u32 },
+    }
+
+    // The first of each would arrive as the second.
+    let retries = [None, Some(1), Some(2)].map(|count| Retries { count });
+    let places = [Place::OnPlane { x: 1, y: 9 }, Place::OnLine { x: 1 }, Place::OnLine { x: 2 }];
+    for number in 0..27 {
+        let picks = [number % 3, number / 3 % 3, number / 9];
+        let retries = picks.map(|pick| retries[pick].clone()).to_vec();
+        let places = picks.map(|pick| places[pick].clone()).to_vec();
+        if picks.contains(&0) {
+            assert_refused(retries, &["would not arrive"]);
+            assert_refused(places, &["would not arrive"]);
+        } else {
+            assert_arrives(retries);
+            assert_arrives(places);
+        }
+    }
+}
+
+#[test]
 fn a_skipped_field_does_not_shift_the_others() {
     assert_arrives(Basket { discount: 0, items: vec![1, 7] });
 }

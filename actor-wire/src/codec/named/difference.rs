@@ -58,12 +58,12 @@ pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &ReadLog
             }
             continue;
         }
-        let lost = only_in(&ours, &theirs);
-        let gained = only_in(&theirs, &ours);
         if !is_map {
-            open.extend(lost.zip(gained).map(|(sent, arrived)| (sent.value, arrived.value)));
+            open.extend(changed_elements(&ours, &theirs).into_iter().zip(changed_elements(&theirs, &ours)));
             continue;
         }
+        let lost = only_in(&ours, &theirs);
+        let gained = only_in(&theirs, &ours);
         let mut gained: HashMap<_, _> = gained.map(|part| (part.place, part.value)).collect();
         let mut has_lost_key = false;
         for part in lost {
@@ -98,6 +98,26 @@ fn only_in<'p, 'a>(
 ) -> impl Iterator<Item = &'p ValuePart<'a>> + use<'p, 'a> {
     let others: HashSet<_> = others.iter().map(|part| part.digest).collect();
     these.iter().filter(move |part| !others.contains(&part.digest))
+}
+
+/// Returns the elements among `these` that are left when each of `others` has cancelled one equal element. An element
+/// may have turned into a copy of its neighbour. Both lists have the same length.
+fn changed_elements<'a>(these: &[ValuePart<'a>], others: &[ValuePart<'a>]) -> Vec<&'a [u8]> {
+    // Those at the same position cancel each other first, so that the rest stays in pairs.
+    let unequal: Vec<_> = these.iter().zip(others).filter(|(this, other)| this.digest != other.digest).collect();
+    let mut unused = HashMap::<u64, usize>::new();
+    for (_, other) in &unequal {
+        let count = unused.entry(other.digest).or_default();
+        *count = count.saturating_add(1);
+    }
+    let mut changed = Vec::new();
+    for (this, _) in unequal {
+        match unused.get_mut(&this.digest) {
+            Some(count) if *count > 0 => *count = count.saturating_sub(1),
+            _ => changed.push(this.value),
+        }
+    }
+    changed
 }
 
 /// Returns the elements or entries of the value at the front of `value`. A number or a text has none.
