@@ -204,13 +204,13 @@ fn a_quick_call_passes_long_ones_that_wait() {
         let workshop = Workshop::default();
         let slow = node.spawn_cloned(workshop.clone());
         let quick = node.spawn_cloned(Workshop::default());
-        let burst = || join_all((0..100).map(|_| slow.compute_and_count().into_future()));
-        // The first burst shows that the method is long.
-        burst().await;
-        let (_, ended) = tokio::join!(burst(), async {
-            workshop.until_inside(101).await;
+        let burst = join_all((0..100).map(|_| slow.compute_and_count().into_future()));
+        // This shows that the method is long.
+        slow.compute_and_count().await.unwrap();
+        let (_, ended) = tokio::join!(burst, async {
+            workshop.until_inside(2).await;
             quick.echo(1).await.unwrap();
-            workshop.0.inside.load(SeqCst) - 100
+            workshop.0.inside.load(SeqCst)
         });
         assert!(ended < 80, "it has waited for {ended} calls");
     });

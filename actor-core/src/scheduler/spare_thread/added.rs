@@ -41,7 +41,7 @@ pub(super) struct AddedThreads {
     /// How many threads may work at present.
     allowed: usize,
     allowed_min: usize,
-    /// Rises with each look that finds blocking threads, and falls with each one that finds computing threads.
+    /// Rises with each look that finds blocking threads, and falls with each one that finds only computing ones.
     evidence: u32,
 }
 
@@ -58,7 +58,8 @@ pub(super) struct StuckThreads(Vec<AddedThread>);
 
 pub(super) struct ThreadsLook {
     stuck: usize,
-    are_most_blocking: bool,
+    /// About how many of them block.
+    blocking: usize,
 }
 
 /// How one more thread gets to work.
@@ -132,14 +133,15 @@ impl AddedThreads {
 
     /// Ends a look, and decides how many threads may work.
     pub(super) fn adjust(&mut self, found: &ThreadsLook) {
-        if found.are_most_blocking {
+        if found.blocking > 0 {
             self.evidence = EVIDENCE_MIN.min(self.evidence + 1);
         } else if found.stuck > 0 {
             self.evidence = self.evidence.saturating_sub(1);
         }
-        let allowed_max = if self.evidence == EVIDENCE_MIN { ADDED_MAX } else { COMPUTING_MAX };
+        let blocking = if self.evidence == EVIDENCE_MIN { found.blocking } else { 0 };
         // The waiting calls are likely to get stuck, too. So the number doubles with each look.
-        self.allowed = allowed_max.min(self.allowed_min + 2 * found.stuck);
+        let wanted = self.allowed_min + 2 * found.stuck;
+        self.allowed = wanted.min(COMPUTING_MAX + 2 * blocking).min(ADDED_MAX);
     }
 
     fn working(&self) -> usize {
@@ -151,9 +153,9 @@ impl StuckThreads {
     pub(super) fn examine(self) -> ThreadsLook {
         let stuck = self.0.len();
         // Asking the system about each of many threads would keep the spare worker busy.
-        let sample = stuck.min(COMPUTING_MAX);
-        let blocking = self.0.iter().take(sample).filter(|thread| thread.blocks()).count();
-        ThreadsLook { stuck, are_most_blocking: 2 * blocking > sample }
+        let step = stuck.div_ceil(COMPUTING_MAX).max(1);
+        let blocking_in_sample = self.0.iter().step_by(step).filter(|thread| thread.blocks()).count();
+        ThreadsLook { stuck, blocking: blocking_in_sample * step }
     }
 }
 
@@ -181,5 +183,31 @@ impl AddedThread {
         // The state follows the thread's name, which stands in brackets, and may contain any bytes.
         let after_name = report.rsplit(|byte| *byte == b')').next()?;
         Some(!after_name.starts_with(b" R"))
+    }
+}
+
+#[cfg(all(test, not(loom)))]
+mod tests {
+    use super::*;
+
+    /// Returns how many threads are allowed after these looks, each with its stuck and its blocking threads.
+    fn allowed_after(looks: &[&[(usize, usize)]]) -> usize {
+        let mut threads = AddedThreads::new(2);
+        for (stuck, blocking) in looks.concat() {
+            threads.adjust(&ThreadsLook { stuck, blocking });
+        }
+        threads.allowed
+    }
+
+    #[test]
+    fn threads_that_block_are_replaced_even_beside_ones_that_compute() {
+        assert_eq!(allowed_after(&[&[(6, 1); 10]]), 8);
+        assert_eq!(allowed_after(&[&[(6, 6); 10], &[(100, 100)]]), ADDED_MAX);
+    }
+
+    #[test]
+    fn threads_that_compute_get_no_more_even_after_some_have_blocked() {
+        assert_eq!(allowed_after(&[&[(6, 6); 9], &[(6, 0); 9], &[(6, 6); 9]]), COMPUTING_MAX);
+        assert_eq!(allowed_after(&[&[(100, 100); 50], &[(100, 0)]]), COMPUTING_MAX);
     }
 }

@@ -28,6 +28,10 @@ pub(crate) fn keep_spare<S: ActorSystem>(
     work: BoxFuture<'static, ()>,
     estimate: Estimate,
 ) -> BoxFuture<'static, ()> {
+    let runtime = system.settings().pool.as_ref().and_then(|pool| pool.runtime.get());
+    if runtime.is_some_and(|runtime| runtime.spare_thread.is_none()) {
+        return work;
+    }
     let mut own_work = Some(work);
     let mut lent_work: Option<Lender> = None;
     Box::pin(poll_fn(move |cx| {
