@@ -40,7 +40,7 @@ def summary() -> str:
     """Returns the README's figures."""
     local = grid_summary("Local calls", TABLES["grid"], "a-grid-of-local-workloads", "actor library")
     remote = grid_summary("Remote calls", TABLES["remote-grid"], "a-grid-of-remote-workloads", "RPC library")
-    return "\n\n".join([local, remote, large_summary()])
+    return "\n\n".join([local, remote, other_summary()])
 
 
 def grid_summary(title: str, source: Table, anchor: str, peer_is: str) -> str:
@@ -48,19 +48,24 @@ def grid_summary(title: str, source: Table, anchor: str, peer_is: str) -> str:
     return paragraph(
         f"**{title}.** Over [{len(source.rows)} workloads](docs/benchmarks.md#{anchor}), the median is "
         f"{cell_grid.times(spread.median.ratio)} times the rate of the {peer_is} {spread.peer}. "
-        f"The best case has {cell_grid.times(spread.best.ratio)} times that rate: {spread.best.words}. "
-        f"The worst has {cell_grid.times(spread.worst.ratio)} times: {spread.worst.words}."
+        f"The best case has {cell_grid.times(spread.best.ratio)} times {spread.peer}'s rate: {spread.best.words}. "
+        f"The worst has {cell_grid.times(spread.worst.ratio)} times {spread.peer}'s rate: {spread.worst.words}."
     )
 
 
-def large_summary() -> str:
+def other_summary() -> str:
+    one_worker = cell_grid.spread(TABLES["remote-grid-one-worker"])
+    visits = cell_grid.over("tarpc", TABLES["visit"], Data.load(TABLES["visit"]))
     source = TABLES["remote"].only(["remote-1m"])
     data = Data.load(source)
     ratios = data.ratios(source.rows[0])
     fastest = min(data.peers(source.rows[0]), key=ratios.__getitem__)
     return paragraph(
-        f"**Large messages.** With [16 messages of 1 MiB in flight](docs/benchmarks.md#remote-calls), this library has "
-        f"{ratios[fastest]:.2f} times the rate of the fastest other library ({fastest})."
+        f"**Other cases.** With one worker thread on each side, the remote median is {one_worker.median.ratio:.2f} times "
+        f"tarpc's rate, and the worst case {one_worker.worst.ratio:.2f}. "
+        f"A client that starts, calls once and shuts down has {min(visits.values()):.2f} times tarpc's rate. "
+        f"With [16 messages of 1 MiB in flight](docs/benchmarks.md#remote-calls), this library has "
+        f"{ratios[fastest]:.2f} times the rate of the fastest other library, {fastest.split(',')[0]}."
     )
 
 

@@ -136,12 +136,12 @@ class Figures(unittest.TestCase):
 
     def test_the_readme_and_its_chart_describe_the_worst_local_cell(self):
         text = self.readme_with_rate("grid", "grid/ask/8/1/socket", "kameo", 10)
-        self.assertIn("The worst has 0.10 times: 8 tasks call one actor, and the method awaits a socket.", text)
+        self.assertIn("has 0.10 times kameo's rate: 8 tasks call one actor, and the method awaits a socket.", text)
         self.assertIn("8 tasks call one actor", (self.root / "docs/speed.svg").read_text())
 
     def test_the_readme_and_its_chart_describe_the_best_remote_cell(self):
         text = self.readme_with_rate("remote-grid", "remote-grid/cloned/ask/32/32/download:250000", "tarpc", 0.01)
-        self.assertIn("has 100.0 times that rate: 32 clients each download 250 kB from a cloned server.", text)
+        self.assertIn("has 100.0 times tarpc's rate: 32 clients each download 250 kB from a cloned server.", text)
         self.assertIn("32 clients each download", (self.root / "docs/speed.svg").read_text())
 
     def test_each_cell_has_words_of_its_own(self):
