@@ -196,10 +196,12 @@ impl Session {
 
     /// Returns `true` if it is not worth waiting for more messages: there are enough for a write, there is nothing to
     /// send, or only the timer or the end of the session has needed the writer.
+    ///
+    /// `running` is the number of the peer's calls whose replies are still to come.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_batch_complete(&self) -> bool {
-        let has_enough = self.wire.main.output.messages() >= SEND_MESSAGES;
+    pub fn is_batch_complete(&self, running: usize) -> bool {
+        let has_enough = self.wire.main.output.messages() >= SEND_MESSAGES.max(running);
         let is_first_call = self.timeout_moved && self.flights.in_flight() <= 1;
         has_enough || is_first_call || !self.wants_transmit() || self.is_closed()
     }

@@ -12,6 +12,7 @@ mod loan;
 mod queue;
 
 use std::{
+    borrow::Cow,
     future::poll_fn,
     sync::Arc,
     task::{Poll, ready},
@@ -54,10 +55,10 @@ pub(crate) fn keep_spare<S: ActorSystem>(
 }
 
 /// Returns `None` if the runtime of this task has no workers, or if the task is in a `LocalSet`.
-fn spare_thread_of(settings: &Settings) -> Option<Arc<SpareThread>> {
+fn spare_thread_of(settings: &Settings) -> Option<Cow<'_, Arc<SpareThread>>> {
     match &settings.pool {
-        Some(pool) => pool.runtime.get_or_init(PoolRuntime::current).spare_thread.clone(),
-        None if is_worker() => ActorRuntime::current()?.spare_thread.clone(),
+        Some(pool) => pool.runtime.get_or_init(PoolRuntime::current).spare_thread.as_ref().map(Cow::Borrowed),
+        None if is_worker() => ActorRuntime::current()?.spare_thread.clone().map(Cow::Owned),
         None => None,
     }
 }

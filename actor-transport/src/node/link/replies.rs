@@ -36,6 +36,12 @@ impl PeerLink {
         }
     }
 
+    /// Returns `true` if a write should not wait for further calls or replies.
+    pub(super) fn has_full_batch(&self) -> bool {
+        let running = self.running_count.load(Ordering::Acquire);
+        self.session.peek(|session| session.is_batch_complete(running))
+    }
+
     fn send_replies(self: &Arc<Self>) {
         // The writer need not hurry for replies that have left.
         self.writer_turns.take_hurry();
@@ -50,7 +56,7 @@ impl PeerLink {
 impl Wake for PeerLink {
     fn wake(self: Arc<Self>) {
         let is_last = self.running_count.load(Ordering::Acquire) == 0;
-        if have_methods_ended() && (is_last || self.session.peek(Session::is_batch_complete)) {
+        if have_methods_ended() && (is_last || self.has_full_batch()) {
             self.send_replies();
         } else {
             self.with(|_| ());

@@ -154,7 +154,7 @@ async fn write(guard: LinkGuard, number: u32) {
 fn is_batch_complete(link: &PeerLink) -> bool {
     let has_last_reply = link.writer_turns.take_hurry();
     // With several workers, a yield wakes another one, which costs about as much as a write.
-    let is_yield_wasted = || link.inner.runtimes.has_workers && link.session.peek(Session::is_batch_complete);
+    let is_yield_wasted = || link.inner.runtimes.has_workers && link.has_full_batch();
     (has_last_reply || is_yield_wasted()) && !link.session.expects_callers()
 }
 
