@@ -165,7 +165,7 @@ class Figures(unittest.TestCase):
 
     def test_the_readme_names_the_fastest_peer_with_large_messages(self):
         text = self.readme_with_rate("remote", "remote-1m", "tonic", 20)
-        self.assertIn("0.05 times the rate of the fastest other library (tonic)", text)
+        self.assertIn("0.05 times the rate of the fastest other library, tonic.", text)
 
     def speed(self, count, recorded, released, fails_with=None):
         file = self.root / "benches/data/instructions.json"
