@@ -8,17 +8,24 @@ all threads. The profiles stay beside the program, for `callgrind_annotate`.
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 
 def total(program: str, row: str, operations: int) -> int:
-    profile = Path(f"{program}.{row}.callgrind")
-    command = ["valgrind", "--quiet", "--tool=callgrind", f"--callgrind-out-file={profile}", program, row, str(operations)]
-    subprocess.run(command, check=True, timeout=300)
+    profile = Path(f"{program}.{row}.callgrind").absolute()
+    valgrind = shutil.which("valgrind") or sys.exit("valgrind is not installed")
+    callgrind = [valgrind, "--quiet", "--tool=callgrind", f"--callgrind-out-file={profile}"]
+    # The lengths of the program's path and environment shift the heap. That changes what glibc needs for an aligned
+    # allocation, such as a task, by 5 % of some rows. So they are the same for each checkout.
+    with TemporaryDirectory(dir="/tmp") as folder:
+        copy = shutil.copy(program, folder)
+        subprocess.run([*callgrind, copy, row, str(operations)], cwd=folder, env={}, check=True, timeout=300)
     return int(re.findall(r"^summary: (\d+)", profile.read_text(), re.MULTILINE)[0])
 
 
