@@ -57,6 +57,25 @@ fn announced_but_unsent_messages_do_not_block_other_peers() {
     });
 }
 
+#[test]
+fn spare_buffers_are_freed_with_the_last_connection_although_references_remain() {
+    isolated_in_virtual_time(async {
+        let network = Network::seeded(1);
+        let server = network.node().await;
+        let client = network.node().await;
+        server.register("worker", &server.spawn(Worker::default())).unwrap();
+        let plain: ActorRef<Worker> = client.lookup(server.address(), "worker").await.unwrap();
+        let service: ActorRef<Worker> = client.service(server.address(), "worker").unwrap();
+        let before = Heap::now().bytes;
+        for worker in [&plain, &service] {
+            assert_eq!(worker.echo(vec![7; 3 * MIB]).await.unwrap().len(), 3 * MIB);
+        }
+        assert!(Heap::now().bytes > before + 3 * MIB, "no buffer was kept");
+        server.shutdown().await;
+        until_in_time(|| Heap::now().bytes < before + MIB).await;
+    });
+}
+
 /// A MiB of small numbers takes eight in memory.
 #[test]
 fn decoded_arguments_of_all_peers_together_are_bounded() {

@@ -50,15 +50,14 @@ use self::{
     },
     extension::Extensions,
     guests::{Guest, Guests},
-    link::{memory::Memory, session_order::SessionOrder, shared_session::SharedSession, writer_turns::WriterTurns},
+    link::{
+        closing::ConnectionEnd, memory::Memory, session_order::SessionOrder, shared_session::SharedSession,
+        writer_turns::WriterTurns,
+    },
     runtimes::Runtimes,
     standalone::Standalone,
 };
-use crate::{
-    Address, Limits,
-    protocol::{SessionToken, message_buffer::KeepsBuffers},
-    transport::Receiver,
-};
+use crate::{Address, Limits, protocol::SessionToken, transport::Receiver};
 
 /// A node, which runs local actors and calls actors on other nodes.
 ///
@@ -206,8 +205,7 @@ pub(crate) struct PeerLink {
     receiver: Mutex<Option<Box<dyn Receiver>>>,
     /// Notified when the link is attached or closed.
     changed: Notify,
-    /// `true` once both halves of the connection are dropped.
-    ended: AtomicBool,
+    connection_end: ConnectionEnd,
     /// `true` once the session is closed. Can be read without the session's lock.
     closed: AtomicBool,
     /// `true` if the link has closed because the peer has said that it ends. Set before `closed`.
@@ -230,5 +228,4 @@ pub(crate) struct PeerLink {
     reader: Mutex<Option<AbortHandle>>,
     writer: Mutex<Option<AbortHandle>>,
     writer_turns: WriterTurns,
-    _buffers: KeepsBuffers,
 }

@@ -4,7 +4,10 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, Weak, atomic::Ordering},
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -25,7 +28,9 @@ const LAST_BYTES_TIME: Duration = Duration::from_millis(100);
 
 /// What waits until the connection of a link is dropped.
 #[derive(Default)]
-struct ConnectionEnd {
+pub(crate) struct ConnectionEnd {
+    /// `true` once both halves of the connection are dropped.
+    is_reached: AtomicBool,
     /// Counts an accepted connection towards the limits of its listener.
     slot: Mutex<Option<ConnectionSlot>>,
     /// Apart from `PeerLink::changed`, so that a close wakes only the writer. A second task would wake another thread.
@@ -142,28 +147,30 @@ impl PeerLink {
         let mut receiver = lock(&self.receiver);
         *receiver = None;
         // Under the locks, so that no half is set afterwards.
-        self.ended.store(true, Ordering::Release);
+        self.connection_end.is_reached.store(true, Ordering::Release);
         drop(receiver);
         drop(outbox);
         self.inner.connector.closing.remove(self);
-        let end = self.state::<ConnectionEnd>();
-        *lock(&end.slot) = None;
-        end.reached.notify_waiters();
+        *lock(&self.connection_end.slot) = None;
+        self.connection_end.reached.notify_waiters();
     }
 
     /// Keeps the slot of an accepted connection until both of its halves are dropped.
     pub(crate) fn keep_slot(&self, slot: ConnectionSlot) {
-        let end = self.state::<ConnectionEnd>();
-        let mut place = lock(&end.slot);
-        if !self.ended.load(Ordering::Acquire) {
+        let mut place = lock(&self.connection_end.slot);
+        if !self.is_gone() {
             *place = Some(slot);
         }
     }
 
+    /// Returns `true` once both halves of the connection are dropped.
+    pub(super) fn is_gone(&self) -> bool {
+        self.connection_end.is_reached.load(Ordering::Acquire)
+    }
+
     /// Waits until both halves of the connection are dropped.
     pub(crate) async fn gone(&self) {
-        let end = self.state::<ConnectionEnd>();
-        wait_for(&end.reached, || self.ended.load(Ordering::Acquire).then_some(())).await;
+        wait_for(&self.connection_end.reached, || self.is_gone().then_some(())).await;
     }
 
     /// Drops the connection of a closed link at once, even if there is data left to send.
@@ -183,7 +190,7 @@ impl ClosingLinks {
     /// Lists a closed link, unless it never had a connection or has dropped it already.
     fn add(&self, link: &PeerLink) {
         let mut links = lock(&self.0);
-        if link.identity.get().is_some() && !link.ended.load(Ordering::Acquire) {
+        if link.identity.get().is_some() && !link.is_gone() {
             links.insert(link.this.as_ptr().addr(), link.this.clone());
         }
     }

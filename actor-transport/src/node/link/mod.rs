@@ -29,6 +29,7 @@ use actor_wire::{Instant, compat, later, lock, now, runtime::AbortHandle};
 use tokio::sync::Notify;
 
 use self::{
+    closing::ConnectionEnd,
     session_order::SessionOrder,
     shared_session::{Outbox, SentBy, SharedSession},
     writer_turns::WriterTurns,
@@ -51,7 +52,7 @@ use super::{
 };
 use crate::{
     Limits, Proof,
-    protocol::{Agreed, InboundKey, Session, SessionToken, message_buffer::KeepsBuffers},
+    protocol::{Agreed, InboundKey, Session, SessionToken},
     transport::{Receiver, Sender, connection::Carries},
     waiting::wait_for,
 };
@@ -81,7 +82,7 @@ impl PeerLink {
             session: SharedSession::new(Session::new(inner.limits.clone()), inbound, inner.outbound.share()),
             receiver: Mutex::default(),
             changed: Notify::new(),
-            ended: AtomicBool::new(false),
+            connection_end: ConnectionEnd::default(),
             closed: AtomicBool::new(false),
             peer_has_ended: AtomicBool::new(false),
             arrived: AtomicU64::new(0),
@@ -95,7 +96,6 @@ impl PeerLink {
             reader: Mutex::default(),
             writer: Mutex::default(),
             writer_turns: WriterTurns::default(),
-            _buffers: KeepsBuffers::default(),
         })
     }
 
@@ -285,7 +285,7 @@ impl PeerLink {
     pub(crate) fn set_sender(&self, sender: Box<dyn Sender>, bulk_streams: usize) {
         let mut outbox = self.session.outbox();
         // The link may have ended during the handshake. No task would close the connection then.
-        if !self.ended.load(Ordering::Acquire) {
+        if !self.is_gone() {
             *outbox = Outbox::new(sender, bulk_streams);
         }
         drop(outbox);
@@ -295,7 +295,7 @@ impl PeerLink {
     /// Sets the receiving half of the connection, unless the link has ended during the handshake.
     fn set_receiver(&self, receiver: Box<dyn Receiver>) {
         let mut place = lock(&self.receiver);
-        if !self.ended.load(Ordering::Acquire) {
+        if !self.is_gone() {
             *place = Some(receiver);
         }
     }

@@ -15,7 +15,10 @@ use super::{
 };
 use crate::{
     node::{PeerLink, actors::watch::tell_ends, connect::terms::MadeBy},
-    protocol::{CloseReason, Session, message_buffer},
+    protocol::{
+        CloseReason, Session,
+        message_buffer::{self, KeepsBuffers},
+    },
 };
 
 /// How often the writer lets other tasks run while callers are expected to append calls. This bounds the delay if a
@@ -53,6 +56,8 @@ pub(crate) fn remind(link: &Arc<PeerLink>) {
 /// Sends data and handles timeouts until the link ends, or until this writer is replaced. `number` identifies it.
 async fn write(guard: LinkGuard, number: u32) {
     let link = &guard.link;
+    // Only writers free unused buffers, so none may stay after the last writer. A reference can keep its link longer.
+    let _buffers = KeepsBuffers::default();
     let mut wake_at = None;
     let mut woken_by = WokenBy::Work;
     // Since when the transport has been stalled, and how often it had taken data by then.
