@@ -87,6 +87,9 @@ use super::{
 ///
 /// - Two variants of an untagged enum may be written in the same way. The sender notices the mix-up only if the enum is
 ///   the whole value, and not a field of it.
+/// - The sender may also miss a mix-up of two parts with one name, which JSON has as well. That concerns two variants
+///   that are renamed alike, names that are swapped between `serialize` and `deserialize`, and a key of a flattened map
+///   that is also a field of a flattened `Option`.
 /// - Only serde's human-readable form has the scope of a `SocketAddr`. If a field beside it cannot be written in that form,
 ///   the address arrives without its scope.
 /// - Outside the cases of the table, if `Deserialize` changes a value, the receiver gets the changed value.
