@@ -272,7 +272,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if the cell is a worker of a pool or a cloned server.
     #[inline]
     pub(super) fn is_worker(&self) -> bool {
-        self.owner().is_some_and(|owner| owner.is_worker())
+        self.owner().is_some_and(|owner| owner.server_address().is_some())
     }
 
     /// Returns the owner if it has to see each job.

@@ -7,7 +7,7 @@ use super::{
     task::{ActorTask, Rest},
 };
 #[cfg(not(target_family = "wasm"))]
-use crate::scheduler::spare_thread::keep_spare;
+use crate::scheduler::spare_thread::{LineId, keep_spare};
 use crate::{
     ActorSystem, BoxFuture, CallSide, Dispatcher, MethodInfo,
     scheduler::{
@@ -95,15 +95,15 @@ impl<S: ActorSystem> ActorCell<S> {
     #[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a page adds no threads"))]
     pub(super) fn run_task_for(&self, method: Option<&'static MethodInfo>, task: BoxFuture<'static, ()>) {
         let _runtime = self.enter_runtime();
-        match self.dispatcher() {
-            Some(dispatcher) => dispatcher.execute(&self.system, task),
-            #[cfg(not(target_family = "wasm"))]
-            None if self.is_worker() => {
-                let estimate = method.map_or(Estimate::UNKNOWN, |method| self.estimate_in_pool(method));
-                drop(self.system.execute(keep_spare(self.system.unguarded(), task, estimate)));
-            }
-            None => drop(self.system.execute(task)),
+        if let Some(dispatcher) = self.dispatcher() {
+            return dispatcher.execute(&self.system, task);
         }
+        #[cfg(not(target_family = "wasm"))]
+        if let Some(server) = self.owner().and_then(|owner| owner.server_address()) {
+            let line = LineId { server, method: method.map(MethodInfo::hash) };
+            return drop(self.system.execute(keep_spare(self.system.unguarded(), task, line)));
+        }
+        drop(self.system.execute(task));
     }
 
     /// Runs `ready` soon, on the actor's dispatcher if it has one.
@@ -132,16 +132,6 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Returns the estimate of a worker. One that has not run the method yet learns from its front whether that is long.
-    #[cfg(not(target_family = "wasm"))]
-    fn estimate_in_pool(&self, method: &'static MethodInfo) -> Estimate {
-        let own = self.estimate(method);
-        if own.nanos > 0 {
-            return own;
-        }
-        self.owner().and_then(|owner| owner.front()).map_or(own, |front| front.estimate(method))
-    }
-
     /// Returns the estimates that `method` is in. Callers see only those of the mailbox, which leaves out the methods that
     /// they may not simply run: those on a dispatcher, and those that the owner guards.
     #[inline]
@@ -162,17 +152,6 @@ impl<S: ActorSystem> ActorCell<S> {
         let is_short = elapsed <= self.system.settings().inline_time_max;
         tell_others(method.hash(), if is_short { Some(elapsed) } else { None });
         self.estimates(method).record(method.place(), self.actor_type.own_methods_count, elapsed);
-        if !is_short {
-            self.tell_front(method, elapsed);
-        }
-    }
-
-    /// Records a long run of a pool's worker for the other workers.
-    #[cold]
-    fn tell_front(&self, method: &'static MethodInfo, elapsed: Duration) {
-        if let Some(front) = self.owner().and_then(|owner| owner.front()) {
-            front.estimates(method).record(method.place(), front.actor_type.own_methods_count, elapsed);
-        }
     }
 
     /// Records a poll of the method after an await. Returns `true` if that was long, so that its next runs are not short.

@@ -143,9 +143,9 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         false
     }
 
-    /// Returns `true` if the cell is such a worker. Its tasks leave one of the runtime's threads spare.
-    fn is_worker(&self) -> bool {
-        false
+    /// If the cell is such a worker, returns an address that only the workers of its pool or server share.
+    fn server_address(&self) -> Option<usize> {
+        None
     }
 
     /// Offers the owner a job before the mailbox gets it, on a task that may run the actor's code. Returns the job unless

@@ -48,6 +48,19 @@ impl Workshop {
         self.0.inside.fetch_add(1, SeqCst);
     }
 
+    /// Computes until the time is over or the door opens, and counts that.
+    #[distributed]
+    async fn toil(&self, time: Duration, awaits: usize) {
+        for _ in 0..awaits {
+            sleep(MS).await;
+        }
+        let began = Instant::now();
+        while began.elapsed() < time && self.0.door.get().is_none() {
+            thread::yield_now();
+        }
+        self.0.inside.fetch_add(1, SeqCst);
+    }
+
     #[distributed]
     fn echo(&self, number: usize) -> usize {
         number
@@ -214,6 +227,34 @@ fn a_quick_call_passes_long_ones_that_wait() {
         });
         assert!(ended < 80, "it has waited for {ended} calls");
     });
+}
+
+/// If each quick call or await had to wait for a long call, the long ones would all end first.
+#[cfg(target_os = "linux")]
+#[test]
+fn quick_calls_go_on_beside_a_batch_of_long_ones() {
+    for (workers, is_pool, awaits) in [(1, false, 0), (1, true, 1), (2, false, 1), (2, true, 0)] {
+        run(workers, 512, async move {
+            let node = node().await;
+            let workshop = Workshop::default();
+            let original = workshop.clone();
+            let busy =
+                if is_pool { node.spawn_pool(100, move || original.clone()) } else { node.spawn_cloned(original) };
+            let other = node.spawn_cloned(Workshop::default());
+            for _ in 0..100 {
+                busy.toil(500 * MS, awaits).send().unwrap();
+            }
+            // The other workers of the pool may not have started yet.
+            let quick = if is_pool { &other } else { &busy };
+            for number in 0..100 {
+                assert_eq!(quick.echo(number).await, Ok(number));
+            }
+            other.toil(Duration::ZERO, 100).await.unwrap();
+            let ended = workshop.0.inside.load(SeqCst);
+            workshop.0.door.set(()).unwrap();
+            assert!(ended < 90, "they have waited for {ended} calls: {workers} {is_pool} {awaits}");
+        });
+    }
 }
 
 #[test]

@@ -17,6 +17,8 @@ use actor_wire::Instant;
 const WORKING_MIN: usize = 2;
 /// The threads that may work while none blocks. They let other calls pass a few long ones.
 const COMPUTING_MAX: usize = 6;
+/// Further threads, only for a line that has none. Quick calls would otherwise wait for a long one at each await.
+const RESERVE: usize = 1;
 /// Added threads are tokio's threads for blocking work, of which there are 512 by default. File I/O and DNS need some, too.
 const ADDED_MAX: usize = 128;
 
@@ -38,9 +40,11 @@ pub(super) struct AddedThreads {
     idle: Vec<Thread>,
     /// Set from the request for a thread until its start. Only one is requested at a time, however slowly it starts.
     requested_at: Option<Instant>,
-    /// How many threads may work at present.
-    allowed: usize,
-    allowed_min: usize,
+    /// How many threads the waiting work could use, by the latest look.
+    wanted: usize,
+    wanted_min: usize,
+    /// How many of them may work, without the reserve.
+    limit: usize,
     /// Rises with each look that finds blocking threads, and falls with each one that finds only computing ones.
     evidence: u32,
 }
@@ -70,15 +74,20 @@ pub(super) enum Helper {
 
 impl AddedThreads {
     pub(super) fn new(workers: usize) -> Self {
-        let allowed = workers.min(WORKING_MIN);
-        Self { threads: Vec::new(), idle: Vec::new(), requested_at: None, allowed, allowed_min: allowed, evidence: 0 }
+        let wanted = workers.min(WORKING_MIN);
+        Self {
+            threads: Vec::new(),
+            idle: Vec::new(),
+            requested_at: None,
+            wanted,
+            wanted_min: wanted,
+            limit: COMPUTING_MAX,
+            evidence: 0,
+        }
     }
 
-    /// Counts one more thread as working, if that is allowed. The caller wakes or starts it.
+    /// Counts one more thread as working, unless one is starting. The caller wakes or starts it.
     pub(super) fn find_helper(&mut self) -> Option<Helper> {
-        if self.working() >= self.allowed {
-            return None;
-        }
         if let Some(thread) = self.idle.pop() {
             return Some(Helper::Parked(thread));
         }
@@ -98,8 +107,13 @@ impl AddedThreads {
         }
     }
 
-    pub(super) fn are_too_many(&self) -> bool {
-        self.working() > self.allowed
+    /// Returns how many threads may work at present.
+    pub(super) fn allowed(&self) -> usize {
+        self.wanted.min(self.limit)
+    }
+
+    pub(super) fn allowed_with_reserve(&self) -> usize {
+        self.wanted.min(self.limit + RESERVE)
     }
 
     pub(super) fn add(&mut self, thread: AddedThread) {
@@ -140,11 +154,11 @@ impl AddedThreads {
         }
         let blocking = if self.evidence == EVIDENCE_MIN { found.blocking } else { 0 };
         // The waiting calls are likely to get stuck, too. So the number doubles with each look.
-        let wanted = self.allowed_min + 2 * found.stuck;
-        self.allowed = wanted.min(COMPUTING_MAX + 2 * blocking).min(ADDED_MAX);
+        self.wanted = ADDED_MAX.min(self.wanted_min + 2 * found.stuck);
+        self.limit = COMPUTING_MAX + 2 * blocking;
     }
 
-    fn working(&self) -> usize {
+    pub(super) fn working(&self) -> usize {
         self.threads.len() - self.idle.len()
     }
 }
@@ -196,7 +210,7 @@ mod tests {
         for (stuck, blocking) in looks.concat() {
             threads.adjust(&ThreadsLook { stuck, blocking });
         }
-        threads.allowed
+        threads.allowed()
     }
 
     #[test]

@@ -5,6 +5,7 @@
 //! An added thread goes on until the queue is empty, so a busy period pays for it once.
 //!
 //! Few added threads are enough to use all cores. More are added only in place of those that block (`added.rs`).
+//! The methods that have work share them evenly (`lines.rs`).
 
 mod added;
 mod lines;
@@ -18,16 +19,17 @@ use std::{
     task::{Poll, ready},
 };
 
+pub(crate) use self::lines::LineId;
 pub(super) use self::queue::SpareThread;
 use self::{loan::Lender, queue::Polled};
-use super::{actor_runtime::ActorRuntime, estimate::Estimate, inline::is_worker, pool::PoolRuntime};
+use super::{actor_runtime::ActorRuntime, inline::is_worker, pool::PoolRuntime};
 use crate::{ActorSystem, BoxFuture, Settings};
 
-/// Returns a task that runs `work`, but not on the last worker of its runtime. `estimate` is that of its first method.
+/// Returns a task that runs `work`, but not on the last worker of its runtime. There it waits in `line`.
 pub(crate) fn keep_spare<S: ActorSystem>(
     system: S,
     work: BoxFuture<'static, ()>,
-    estimate: Estimate,
+    line: LineId,
 ) -> BoxFuture<'static, ()> {
     let runtime = system.settings().pool.as_ref().and_then(|pool| pool.runtime.get());
     if runtime.is_some_and(|runtime| runtime.spare_thread.is_none()) {
@@ -42,7 +44,7 @@ pub(crate) fn keep_spare<S: ActorSystem>(
         }
         let Some(work) = own_work.take() else { return Poll::Ready(()) };
         let polled = match spare_thread_of(system.settings()) {
-            Some(spare_thread) => spare_thread.poll(&system, work, estimate, cx),
+            Some(spare_thread) => spare_thread.poll(&system, work, line, cx),
             None => Polled::of(work, cx),
         };
         match polled {

@@ -15,13 +15,12 @@ use actor_wire::{
 
 use super::{
     added::{AddedThread, AddedThreads, Helper},
-    lines::Lines,
+    lines::{LineId, Lines},
     loan::{Lender, LentWork, lend},
 };
 use crate::{
     ActorSystem, BoxFuture, catch_panic,
     scheduler::{
-        estimate::Estimate,
         inline::is_worker,
         next_task::{HeldWakes, note_poll, release_stranded, wake_after_methods},
     },
@@ -46,7 +45,7 @@ struct QueueState {
     workers: usize,
     /// The workers that poll the work of pools.
     taken: usize,
-    queue: Lines,
+    queue: Lines<LentWork>,
     /// `true` if a worker is likely to be free in a moment.
     are_workers_quick: bool,
     added: AddedThreads,
@@ -83,7 +82,7 @@ impl SpareThread {
         let state = QueueState {
             workers,
             taken: 0,
-            queue: Lines::default(),
+            queue: Lines::new(),
             are_workers_quick: false,
             added: AddedThreads::new(workers),
             is_watched: false,
@@ -104,7 +103,7 @@ impl SpareThread {
         self: &Arc<Self>,
         system: &impl ActorSystem,
         work: BoxFuture<'static, ()>,
-        estimate: Estimate,
+        line: LineId,
         cx: &mut Context<'_>,
     ) -> Polled {
         // This may wake another worker, which should not find this one taken yet.
@@ -119,7 +118,7 @@ impl SpareThread {
         }
         if state.is_last_worker() && !state.added.are_used_up() {
             let (lender, lent) = lend(work, cx.waker());
-            state.queue.push(lent, estimate);
+            state.queue.push(line, lent);
             let was_watched = mem::replace(&mut state.is_watched, true);
             self.get_help(state);
             if !was_watched {
@@ -150,7 +149,7 @@ impl SpareThread {
 
     /// Has one more added thread work, if the queue needs that and it is allowed.
     fn get_help(self: &Arc<Self>, mut state: MutexGuard<'_, QueueState>) {
-        if state.queue.is_empty() || state.are_workers_quick {
+        if state.are_workers_quick || state.added.working() >= state.threads_allowed() {
             return;
         }
         let helper = state.added.find_helper();
@@ -171,21 +170,22 @@ impl SpareThread {
         let stay_end = Instant::now() + STAY_TIME;
         let added = AddedThread::current();
         self.state().added.add(added);
-        while let Some(work) = self.next_work(&thread, stay_end) {
+        while let Some((line, work)) = self.next_work(&thread, stay_end) {
             let held = HeldWakes::always();
             // Within `block_on`, the work has a budget, as it has on its task.
             let task = self.runtime.block_on(async { work.poll() });
             wake_after_methods(task);
             let mut state = self.state();
             state.added.set_poll_began(&thread, None);
+            state.queue.free_thread(line);
             end_poll(state, held);
         }
     }
 
     /// Waits for work for an added thread. Returns `None` when that thread has to leave.
-    fn next_work(self: &Arc<Self>, thread: &Thread, stay_end: Instant) -> Option<LentWork> {
+    fn next_work(self: &Arc<Self>, thread: &Thread, stay_end: Instant) -> Option<(LineId, LentWork)> {
         let mut state = self.state();
-        while state.queue.is_empty() || state.added.are_too_many() {
+        while state.added.working() > state.threads_allowed() {
             state.added.set_idle(thread);
             while state.added.is_idle(thread) {
                 let Some(time_left) = stay_end.checked_duration_since(Instant::now()) else {
@@ -197,7 +197,7 @@ impl SpareThread {
                 state = self.state();
             }
         }
-        let work = state.queue.pop();
+        let work = state.queue.pop_for_thread();
         state.added.set_poll_began(thread, Some(Instant::now()));
         self.get_help(state);
         work
@@ -271,6 +271,15 @@ impl Drop for Watcher {
 impl QueueState {
     fn is_last_worker(&self) -> bool {
         self.taken + 1 >= self.workers
+    }
+
+    /// Returns how many added threads may work, including the one that would take the next work.
+    fn threads_allowed(&self) -> usize {
+        match self.queue.threads_of_next() {
+            None => 0,
+            Some(0) => self.added.allowed_with_reserve(),
+            Some(_) => self.added.allowed(),
+        }
     }
 
     fn release_held(&mut self, to: &HeldWakes) {

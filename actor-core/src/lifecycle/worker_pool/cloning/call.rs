@@ -62,8 +62,8 @@ impl<S: ActorSystem> StateOwner<S> for PartOfServer<S> {
         true
     }
 
-    fn is_worker(&self) -> bool {
-        true
+    fn server_address(&self) -> Option<usize> {
+        Some(self.front.as_ptr().addr())
     }
 
     fn belongs_to_pool(&self) -> bool {
