@@ -212,8 +212,10 @@ pub(crate) struct PeerLink {
     peer_has_ended: AtomicBool,
     /// When the latest data has arrived, in nanoseconds after the session has begun.
     arrived: AtomicU64,
-    /// When the latest cast has arrived, in the same unit.
-    cast_arrived: AtomicU64,
+    /// When the latest call or cast has arrived, in the same unit.
+    request_arrived: AtomicU64,
+    /// `true` once a cast of the peer was accepted.
+    has_had_cast: AtomicBool,
     /// The incoming calls that are queued or running.
     running: Mutex<CancellableCalls>,
     /// Number of calls in `running`. A call that was run at once is not among them, and need not take the lock to find

@@ -65,6 +65,11 @@ fn messages_to_an_entity_outlast_a_drain_and_a_long_pause() {
 }
 
 #[test]
+fn a_shutdown_waits_for_a_message_behind_a_long_flood_of_quick_calls() {
+    check_with([1_832_661_006], settings::draw, rules::check);
+}
+
+#[test]
 fn lowered_pauses_keep_dials_bounded() {
     check_with([300_327, 400_282, 400_519, 400_589], settings::draw, rules::check);
 }

@@ -142,6 +142,7 @@ impl ReaderTurn<'_> {
     #[inline(always)]
     fn call(&mut self, kind: InboundKind, call: InboundCall, arrived: Instant, inline: bool) {
         let InboundCall { instance, method, remaining, ancestry, body, .. } = call;
+        self.link.request_has_arrived();
         let reply = NodeReply::new(self.link.clone(), kind, instance, method);
         if self.inner.stage() != NodeStage::Running && !self.inner.serves_while_leaving(instance, &reply, &body) {
             return reply.fail(SystemError::ShuttingDown);

@@ -82,11 +82,11 @@ async fn keep_promise(link: Arc<PeerLink>) {
     };
     // `true` while a part of a large message for a service or an entity has arrived.
     let has_part = || link.session.peek(Session::casts_arriving).iter().any(is_promised);
-    // A peer that has long been sending other things has no message under way, unless one is behind its calls. Such a peer
+    // A peer that has long been sending data without requests has no message under way, nor one behind its calls. Such a peer
     // need not send a receipt. The promise has reached it within `silence_max`, or else its connection would have ended.
-    let (latest_data, latest_cast) = link.latest_arrivals();
+    let (latest_data, latest_request) = link.latest_arrivals();
     if !has_part() && link.session.peek(Session::stats).calls_in == 0 {
-        let is_outdated = |end: &mut Instant| latest_data > later(latest_cast.max(*end), inner.limits.silence_max);
+        let is_outdated = |end: &mut Instant| latest_data > later(latest_request.max(*end), inner.limits.silence_max);
         lock(&link.state::<PromisedUntil>().0).take_if(is_outdated);
     }
     let mut asked_at: Option<Instant> = None;

@@ -1,6 +1,10 @@
 //! The links of a node that shuts down. They deliver what the node has accepted, and then say goodbye.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use actor_core::{Pauses, later};
 use actor_wire::{
@@ -60,8 +64,7 @@ impl AwaitedReceipts {
     /// Returns `true` if the peer has owed the same receipt for `ROUND_TRIP_MAX`, and has never sent a cast on this link.
     fn is_overdue(&self, link: &PeerLink) -> bool {
         // A healthy sender holds its receipt back while its messages to services and entities wait for room.
-        let (_, latest_cast) = link.latest_arrivals();
-        if latest_cast > link.session.begun {
+        if link.has_had_cast.load(Ordering::Relaxed) {
             return false;
         }
         self.0.get(&link.peer).is_some_and(|(_, since)| now() >= later(*since, ROUND_TRIP_MAX))

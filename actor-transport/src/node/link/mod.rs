@@ -86,7 +86,8 @@ impl PeerLink {
             closed: AtomicBool::new(false),
             peer_has_ended: AtomicBool::new(false),
             arrived: AtomicU64::new(0),
-            cast_arrived: AtomicU64::new(0),
+            request_arrived: AtomicU64::new(0),
+            has_had_cast: AtomicBool::new(false),
             running: Mutex::default(),
             running_count: AtomicUsize::new(0),
             casts: AtomicUsize::new(0),
@@ -122,10 +123,16 @@ impl PeerLink {
         arrived.saturating_sub(deadline.saturating_sub(call.timeout))
     }
 
-    /// Returns when the latest data has arrived, and when the latest cast.
+    /// Records that the latest data has held a call or a cast.
+    #[inline]
+    pub(crate) fn request_has_arrived(&self) {
+        self.request_arrived.store(self.arrived.load(Ordering::Relaxed), Ordering::Relaxed);
+    }
+
+    /// Returns when the latest data has arrived, and when the latest call or cast.
     pub(crate) fn latest_arrivals(&self) -> (Instant, Instant) {
         let at = |nanos: &AtomicU64| later(self.session.begun, Duration::from_nanos(nanos.load(Ordering::Relaxed)));
-        (at(&self.arrived), at(&self.cast_arrived))
+        (at(&self.arrived), at(&self.request_arrived))
     }
 
     /// Returns how long the link has existed.
@@ -349,7 +356,7 @@ impl PeerLink {
     /// Records that a cast of the peer was accepted.
     pub(crate) fn cast_begun(&self) {
         self.casts.fetch_add(1, Ordering::AcqRel);
-        self.cast_arrived.store(self.arrived.load(Ordering::Relaxed), Ordering::Relaxed);
+        self.has_had_cast.store(true, Ordering::Relaxed);
     }
 
     /// Records that a cast of the peer is done.
