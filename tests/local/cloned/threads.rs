@@ -78,6 +78,11 @@ impl Workshop {
     #[distributed]
     async fn block_after_await(&self) {
         task::yield_now().await;
+        self.block();
+    }
+
+    #[distributed]
+    fn block(&self) {
         self.0.inside.fetch_add(1, SeqCst);
         self.0.door.wait();
     }
@@ -255,6 +260,29 @@ fn quick_calls_go_on_beside_a_batch_of_long_ones() {
             assert!(ended < 90, "they have waited for {ended} calls: {workers} {is_pool} {awaits}");
         });
     }
+}
+
+#[test]
+fn calls_that_block_all_begin_beside_many_servers_that_compute() {
+    run(2, 512, async {
+        let node = node().await;
+        let load = Workshop::default();
+        let mut callers = task::JoinSet::new();
+        for server in [(); 12].map(|()| node.spawn_cloned(load.clone())) {
+            for server in vec![server; 3] {
+                callers.spawn(async move { while server.toil(5 * MS, 0).await.is_ok() {} });
+            }
+        }
+        load.until_inside(36).await;
+        let workshop = Workshop::default();
+        let server = node.spawn_cloned(workshop.clone());
+        for _ in 0..40 {
+            server.block().send().unwrap();
+        }
+        workshop.until_inside(40).await;
+        workshop.0.door.set(()).unwrap();
+        assert!(callers.try_join_next().is_none(), "a call that computes has failed");
+    });
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! in the last case. Linux reports which threads sleep. On other systems, the time of a poll has to tell.
 
 use std::{
+    collections::BTreeMap,
     fs,
     path::Path,
     sync::Arc,
@@ -13,12 +14,14 @@ use std::{
 
 use actor_wire::Instant;
 
+use super::lines::LineId;
+
 /// The threads that may work while none is stuck. One would be enough, but it often gets the core of a busy worker.
 const WORKING_MIN: usize = 2;
 /// The threads that may work while none blocks. They let other calls pass a few long ones.
-const COMPUTING_MAX: usize = 6;
-/// Further threads, only for a line that has none. Quick calls would otherwise wait for a long one at each await.
-const RESERVE: usize = 1;
+const COMPUTING_MAX: usize = 4;
+/// Further threads, only for lines that have none at work. Quick calls would otherwise wait for a long one at each await.
+const RESERVE: usize = 3;
 /// Added threads are tokio's threads for blocking work, of which there are 512 by default. File I/O and DNS need some, too.
 const ADDED_MAX: usize = 128;
 
@@ -31,6 +34,8 @@ const COMPUTING_TIME_MAX: Duration = Duration::from_secs(1);
 /// How many more looks have to find blocking threads than computing ones. A short lock also puts threads to sleep, if the
 /// system has interrupted its holder.
 const EVIDENCE_MIN: u32 = 10;
+/// About how many threads of one line a look examines. Asking the system about many would keep the spare worker busy.
+const SAMPLES: usize = 6;
 /// How long work waits for a thread that does not start, or for one of `ADDED_MAX` threads that all block.
 const PATIENCE: Duration = Duration::from_millis(100);
 
@@ -40,11 +45,10 @@ pub(super) struct AddedThreads {
     idle: Vec<Thread>,
     /// Set from the request for a thread until its start. Only one is requested at a time, however slowly it starts.
     requested_at: Option<Instant>,
-    /// How many threads the waiting work could use, by the latest look.
-    wanted: usize,
-    wanted_min: usize,
-    /// How many of them may work, without the reserve.
-    limit: usize,
+    /// How many threads may work at present.
+    allowed: usize,
+    allowed_with_reserve: usize,
+    allowed_min: usize,
     /// Rises with each look that finds blocking threads, and falls with each one that finds only computing ones.
     evidence: u32,
 }
@@ -54,16 +58,22 @@ pub(super) struct AddedThread {
     id: ThreadId,
     /// The file in which Linux reports the state of the thread.
     report: Option<Arc<Path>>,
-    poll_began: Option<Instant>,
+    poll: Option<RunningPoll>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct RunningPoll {
+    pub(super) line: LineId,
+    pub(super) began: Instant,
 }
 
 /// The threads that are stuck. They are examined without the queue's lock, which would put them to sleep.
-pub(super) struct StuckThreads(Vec<AddedThread>);
+pub(super) struct StuckThreads(BTreeMap<LineId, Vec<AddedThread>>);
 
 pub(super) struct ThreadsLook {
-    stuck: usize,
-    /// About how many of them block.
-    blocking: usize,
+    pub(super) stuck: usize,
+    /// About how many of them block, for each of their lines.
+    pub(super) blocking: BTreeMap<LineId, usize>,
 }
 
 /// How one more thread gets to work.
@@ -74,14 +84,14 @@ pub(super) enum Helper {
 
 impl AddedThreads {
     pub(super) fn new(workers: usize) -> Self {
-        let wanted = workers.min(WORKING_MIN);
+        let allowed = workers.min(WORKING_MIN);
         Self {
             threads: Vec::new(),
             idle: Vec::new(),
             requested_at: None,
-            wanted,
-            wanted_min: wanted,
-            limit: COMPUTING_MAX,
+            allowed,
+            allowed_with_reserve: allowed,
+            allowed_min: allowed,
             evidence: 0,
         }
     }
@@ -107,13 +117,12 @@ impl AddedThreads {
         }
     }
 
-    /// Returns how many threads may work at present.
     pub(super) fn allowed(&self) -> usize {
-        self.wanted.min(self.limit)
+        self.allowed
     }
 
     pub(super) fn allowed_with_reserve(&self) -> usize {
-        self.wanted.min(self.limit + RESERVE)
+        self.allowed_with_reserve
     }
 
     pub(super) fn add(&mut self, thread: AddedThread) {
@@ -134,28 +143,38 @@ impl AddedThreads {
         self.idle.iter().any(|idle| idle.id() == thread.id())
     }
 
-    pub(super) fn set_poll_began(&mut self, thread: &Thread, began: Option<Instant>) {
+    pub(super) fn set_poll(&mut self, thread: &Thread, poll: Option<RunningPoll>) {
         if let Some(added) = self.threads.iter_mut().find(|added| added.id == thread.id()) {
-            added.poll_began = began;
+            added.poll = poll;
         }
     }
 
     /// Begins a look. Called at intervals, while work waits for a thread.
     pub(super) fn stuck(&self) -> StuckThreads {
-        StuckThreads(self.threads.iter().filter(|thread| thread.poll_time() > STUCK_TIME).cloned().collect())
+        let mut stuck: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for thread in &self.threads {
+            if let Some(poll) = thread.poll
+                && poll.began.elapsed() > STUCK_TIME
+            {
+                stuck.entry(poll.line).or_default().push(thread.clone());
+            }
+        }
+        StuckThreads(stuck)
     }
 
     /// Ends a look, and decides how many threads may work.
-    pub(super) fn adjust(&mut self, found: &ThreadsLook) {
-        if found.blocking > 0 {
+    pub(super) fn adjust(&mut self, stuck: usize, blocking: usize) {
+        if blocking > 0 {
             self.evidence = EVIDENCE_MIN.min(self.evidence + 1);
-        } else if found.stuck > 0 {
+        } else if stuck > 0 {
             self.evidence = self.evidence.saturating_sub(1);
         }
-        let blocking = if self.evidence == EVIDENCE_MIN { found.blocking } else { 0 };
+        let surely_blocking = if self.evidence == EVIDENCE_MIN { blocking } else { 0 };
+        let limit = COMPUTING_MAX + 2 * surely_blocking;
         // The waiting calls are likely to get stuck, too. So the number doubles with each look.
-        self.wanted = ADDED_MAX.min(self.wanted_min + 2 * found.stuck);
-        self.limit = COMPUTING_MAX + 2 * blocking;
+        let wanted = ADDED_MAX.min(self.allowed_min + 2 * stuck);
+        self.allowed = wanted.min(limit);
+        self.allowed_with_reserve = wanted.min(limit + RESERVE);
     }
 
     pub(super) fn working(&self) -> usize {
@@ -165,22 +184,26 @@ impl AddedThreads {
 
 impl StuckThreads {
     pub(super) fn examine(self) -> ThreadsLook {
-        let stuck = self.0.len();
-        // Asking the system about each of many threads would keep the spare worker busy.
-        let step = stuck.div_ceil(COMPUTING_MAX).max(1);
-        let blocking_in_sample = self.0.iter().step_by(step).filter(|thread| thread.blocks()).count();
-        ThreadsLook { stuck, blocking: blocking_in_sample * step }
+        let mut found = ThreadsLook { stuck: 0, blocking: BTreeMap::new() };
+        for (line, threads) in self.0 {
+            // The first thread of each group stands for the others.
+            let groups = threads.chunks(threads.len().div_ceil(SAMPLES));
+            let blocking_groups = groups.filter(|group| group.first().is_some_and(AddedThread::blocks));
+            found.blocking.insert(line, blocking_groups.map(<[_]>::len).sum());
+            found.stuck += threads.len();
+        }
+        found
     }
 }
 
 impl AddedThread {
     pub(super) fn current() -> Self {
         let report = if cfg!(target_os = "linux") { fs::canonicalize("/proc/thread-self/stat").ok() } else { None };
-        Self { id: thread::current().id(), report: report.map(Arc::from), poll_began: None }
+        Self { id: thread::current().id(), report: report.map(Arc::from), poll: None }
     }
 
     fn poll_time(&self) -> Duration {
-        self.poll_began.map_or(Duration::ZERO, |began| began.elapsed())
+        self.poll.map_or(Duration::ZERO, |poll| poll.began.elapsed())
     }
 
     fn blocks(&self) -> bool {
@@ -208,14 +231,14 @@ mod tests {
     fn allowed_after(looks: &[&[(usize, usize)]]) -> usize {
         let mut threads = AddedThreads::new(2);
         for (stuck, blocking) in looks.concat() {
-            threads.adjust(&ThreadsLook { stuck, blocking });
+            threads.adjust(stuck, blocking);
         }
         threads.allowed()
     }
 
     #[test]
     fn threads_that_block_are_replaced_even_beside_ones_that_compute() {
-        assert_eq!(allowed_after(&[&[(6, 1); 10]]), 8);
+        assert_eq!(allowed_after(&[&[(6, 1); 10]]), COMPUTING_MAX + 2);
         assert_eq!(allowed_after(&[&[(6, 6); 10], &[(100, 100)]]), ADDED_MAX);
     }
 

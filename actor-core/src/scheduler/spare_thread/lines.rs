@@ -1,7 +1,8 @@
 //! The order of the work that waits. Each method of each server has a line, so that its calls need not wait for all calls
 //! of a long one.
 //!
-//! The line that has the fewest added threads goes first. Among equals, the oldest work does.
+//! The line that has the fewest added threads goes first. Among equals, the oldest work does. Threads that block do not
+//! count: they use no core, and may be waiting for the next call of their own line.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -27,6 +28,8 @@ struct Line<T> {
     /// Each with its number among the arrivals at all lines.
     waiting: VecDeque<(u64, T)>,
     threads: usize,
+    /// How many of those are known to block.
+    blocking: usize,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -59,10 +62,18 @@ impl<T> Lines<T> {
     }
 
     pub(super) fn free_thread(&mut self, id: LineId) {
-        self.change(id, |line| line.threads -= 1);
+        self.change(id, |line| {
+            line.threads -= 1;
+            line.blocking = line.blocking.saturating_sub(1);
+        });
     }
 
-    /// Returns how many added threads the line has whose turn is next, or `None` if no work waits.
+    /// Records how many threads of a line were found to block. Some may have been freed since.
+    pub(super) fn set_blocking(&mut self, id: LineId, threads: usize) {
+        self.change(id, |line| line.blocking = threads.min(line.threads));
+    }
+
+    /// Returns how many added threads count for the line whose turn is next, or `None` if no work waits.
     pub(super) fn threads_of_next(&self) -> Option<usize> {
         self.turns.first_key_value().map(|(rank, _)| rank.threads)
     }
@@ -87,7 +98,7 @@ impl<T> Lines<T> {
 
     /// Changes a line, and moves it to its new turn.
     fn change<R>(&mut self, id: LineId, change: impl FnOnce(&mut Line<T>) -> R) -> R {
-        let line = self.lines.entry(id).or_insert_with(|| Line { waiting: VecDeque::new(), threads: 0 });
+        let line = self.lines.entry(id).or_insert_with(|| Line { waiting: VecDeque::new(), threads: 0, blocking: 0 });
         if let Some(rank) = line.rank() {
             self.turns.remove(&rank);
         }
@@ -104,7 +115,7 @@ impl<T> Lines<T> {
 impl<T> Line<T> {
     fn rank(&self) -> Option<Rank> {
         let &(oldest, _) = self.waiting.front()?;
-        Some(Rank { threads: self.threads, oldest })
+        Some(Rank { threads: self.threads - self.blocking, oldest })
     }
 }
 
@@ -127,6 +138,14 @@ mod tests {
     fn lines_without_threads_keep_the_order_of_arrival() {
         let mut lines = lines_with(&[QUICK, LONG, LONG, QUICK]);
         assert_eq!([(); 5].map(|()| lines.pop()), [Some(0), Some(1), Some(2), Some(3), None]);
+    }
+
+    #[test]
+    fn threads_that_block_do_not_cost_a_line_its_turn() {
+        let mut lines = lines_with(&[LONG, LONG, QUICK]);
+        assert_eq!(lines.pop_for_thread(), Some((LONG, 0)));
+        lines.set_blocking(LONG, 2);
+        assert_eq!(lines.pop_for_thread(), Some((LONG, 1)));
     }
 
     #[test]

@@ -14,7 +14,7 @@ use actor_wire::{
 };
 
 use super::{
-    added::{AddedThread, AddedThreads, Helper},
+    added::{AddedThread, AddedThreads, Helper, RunningPoll},
     lines::{LineId, Lines},
     loan::{Lender, LentWork, lend},
 };
@@ -176,7 +176,7 @@ impl SpareThread {
             let task = self.runtime.block_on(async { work.poll() });
             wake_after_methods(task);
             let mut state = self.state();
-            state.added.set_poll_began(&thread, None);
+            state.added.set_poll(&thread, None);
             state.queue.free_thread(line);
             end_poll(state, held);
         }
@@ -188,9 +188,14 @@ impl SpareThread {
         while state.added.working() > state.threads_allowed() {
             state.added.set_idle(thread);
             while state.added.is_idle(thread) {
-                let Some(time_left) = stay_end.checked_duration_since(Instant::now()) else {
-                    state.added.remove(thread);
-                    return None;
+                let time_left = match stay_end.checked_duration_since(Instant::now()) {
+                    Some(time_left) => time_left,
+                    // While work waits, the thread may be needed again before tokio has it back. tokio would start one more.
+                    None if state.is_watched && !state.queue.is_empty() => STAY_TIME,
+                    None => {
+                        state.added.remove(thread);
+                        return None;
+                    }
                 };
                 drop(state);
                 thread::park_timeout(time_left);
@@ -198,7 +203,8 @@ impl SpareThread {
             }
         }
         let work = state.queue.pop_for_thread();
-        state.added.set_poll_began(thread, Some(Instant::now()));
+        let poll = work.as_ref().map(|&(line, _)| RunningPoll { line, began: Instant::now() });
+        state.added.set_poll(thread, poll);
         self.get_help(state);
         work
     }
@@ -224,7 +230,10 @@ impl SpareThread {
         drop(held);
         let found = stuck.examine();
         let mut state = self.state();
-        state.added.adjust(&found);
+        state.added.adjust(found.stuck, found.blocking.values().sum());
+        for (line, threads) in found.blocking {
+            state.queue.set_blocking(line, threads);
+        }
         state.are_workers_quick = false;
         // Without added threads, it is better to take the last worker than to serve no calls.
         let next = if state.added.are_used_up() { state.queue.pop() } else { None };
