@@ -101,7 +101,7 @@ impl Checks {
         exercise(&self.server).await;
         let replicas: ActorRef<dyn Mirror> = self.node.replicas(self.address.as_str(), "mirror").unwrap();
         replicas.token().cast().await.unwrap();
-        assert_eq!(replicas.token().await, Ok(None));
+        assert_eq!(ActorRef::with_credential(&replicas, "key").token().await, Ok(Some("key".into())));
         assert_eq!(ActorRef::with_credential(&self.server, "key").token().await, Ok(Some("key".into())));
     }
 
