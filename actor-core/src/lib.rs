@@ -85,13 +85,14 @@ pub use self::{
 #[doc(hidden)]
 pub use self::{
     call::{
-        blocked::may_block_child,
         erased_ref::ErasedRef,
         frame::in_method,
         header::{Header, Incoming},
         inherited::Inherited,
         peer::PeerProcess,
         start_joins::StartJoins,
+        waiting::{await_end, await_request},
+        waits::Waits,
     },
     cell::{
         mailbox::KEPT_LENGTH_MAX,

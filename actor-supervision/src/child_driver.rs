@@ -9,7 +9,7 @@ use std::{
 
 use actor_core::{
     ActorSystem, BoxFuture, CallError, DescribeSupervisor, Dispatcher, DistributedActor, ErasedRef, Exit, ExitReason,
-    IdOf, RestartableActor, SpawnSystem, Terminated,
+    IdOf, RestartableActor, SpawnSystem, Terminated, Waits,
 };
 
 use crate::{policy::Shutdown, report::ChildInfo};
@@ -56,6 +56,14 @@ pub(crate) trait ChildDriver<S>: Send {
     fn awaits_children(&self) -> bool {
         false
     }
+
+    /// Returns what the child waits for, if it runs in this process.
+    fn waits(&self) -> Option<Arc<Waits>> {
+        None
+    }
+
+    /// Notes for which supervisor calls wait while the child is down.
+    fn set_supervisor(&self, _supervisor: &Arc<Waits>) {}
 
     /// Makes calls fail until the child has a new state. Called while it has none.
     fn refuse_calls(&mut self) {}
@@ -151,6 +159,14 @@ impl<A: DistributedActor<System: SpawnSystem>> ChildDriver<A::System> for Restar
 
     fn awaits_children(&self) -> bool {
         Self::awaits_children(self)
+    }
+
+    fn waits(&self) -> Option<Arc<Waits>> {
+        Some(Self::waits(self))
+    }
+
+    fn set_supervisor(&self, supervisor: &Arc<Waits>) {
+        Self::set_supervisor(self, supervisor.clone());
     }
 
     fn end(&mut self, reason: &ExitReason) {

@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, SpawnSystem, WokenQueue, later};
-use actor_wire::now;
+use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, SpawnSystem, Waits, WokenQueue, later};
+use actor_wire::{now, now_or_never};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -406,6 +406,7 @@ impl<S: SpawnSystem> Engine<S> {
             && let Some(entry) = self.entries.get_mut(&key)
         {
             entry.driver.reserve(&self.system);
+            entry.driver.set_supervisor(&self.shared.lifecycle.waits);
             self.publish(key);
         }
     }
@@ -427,6 +428,7 @@ impl<S: SpawnSystem> Engine<S> {
         let stopped = self.shared.lifecycle.until_asked_at_once();
         let started = either(entry.driver.start(&self.system), stopped).await;
         started.unwrap_or_else(|()| Err(ExitReason::new(Exit::Killed, "its supervisor was killed")))?;
+        entry.driver.set_supervisor(&self.shared.lifecycle.waits);
         entry.state = ChildState::Running;
         entry.forget_retry();
         entry.started = now();
@@ -460,6 +462,7 @@ impl<S: SpawnSystem> Engine<S> {
     async fn stop_children(&mut self, keys: RangeInclusive<Key>, shutdown: Option<Shutdown>) {
         let system = &self.system;
         let lifecycle = &self.shared.lifecycle;
+        let waits = &lifecycle.waits;
         let entries = self.entries.range_mut(keys).map(|(_, entry)| entry);
         let mut running: Vec<_> = entries.filter(|entry| entry.state == ChildState::Running).collect();
         let Some(first) = running.first() else { return };
@@ -471,7 +474,7 @@ impl<S: SpawnSystem> Engine<S> {
             for entry in &mut running {
                 entry.driver.stop();
             }
-            if lifecycle.ends_in_time(system, limit, all_ended(&mut running)).await {
+            if lifecycle.ends_in_time(system, limit, all_ended(waits, &mut running)).await {
                 return;
             }
             // A child with the default limit gets more time for its hook, if the program has chosen a longer one.
@@ -484,7 +487,7 @@ impl<S: SpawnSystem> Engine<S> {
                 for entry in &mut running {
                     entry.driver.kill();
                 }
-                if !lifecycle.ends_in_time(system, Some(hook_time), all_ended(&mut in_hooks)).await {
+                if !lifecycle.ends_in_time(system, Some(hook_time), all_ended(waits, &mut in_hooks)).await {
                     running.append(&mut in_hooks);
                 }
             }
@@ -493,10 +496,10 @@ impl<S: SpawnSystem> Engine<S> {
             entry.driver.kill();
             entry.past().last_exit = Some(ExitReason::new(Exit::Killed, "it did not stop in time"));
         }
-        after_kill(system, all_ended(&mut running)).await;
+        after_kill(system, all_ended(waits, &mut running)).await;
         // Only a child that blocks its thread is left behind.
         while running.iter().any(|entry| entry.driver.awaits_children()) {
-            after_kill(system, all_ended(&mut running)).await;
+            after_kill(system, all_ended(waits, &mut running)).await;
         }
     }
 
@@ -527,6 +530,7 @@ impl<S: SpawnSystem> Engine<S> {
 
     /// Gives a child its key and its entry. Unlike `insert`, this does not list it by name.
     pub(crate) fn enter(&mut self, name: Option<Arc<str>>, spec: Arc<Spec>, driver: Box<dyn ChildDriver<S>>) -> Key {
+        driver.set_supervisor(&self.shared.lifecycle.waits);
         let key = self.next_key;
         self.next_key += 1;
         let waker = self.woken.waker(key);
@@ -579,9 +583,13 @@ impl<S: SpawnSystem> Engine<S> {
 }
 
 /// Waits until these children have ended, and takes each one off the list then.
-async fn all_ended<S>(children: &mut Vec<&mut ChildEntry<S>>) {
+async fn all_ended<S>(supervisor: &Arc<Waits>, children: &mut Vec<&mut ChildEntry<S>>) {
     while let Some(child) = children.last_mut() {
-        poll_fn(|cx| child.driver.poll_ended(cx)).await;
+        let has_ended = now_or_never(poll_fn(|cx| child.driver.poll_ended(cx))).is_some();
+        if !has_ended {
+            let waits = child.driver.waits().unwrap_or_default();
+            supervisor.await_child(waits, poll_fn(|cx| child.driver.poll_ended(cx))).await;
+        }
         children.pop();
     }
 }

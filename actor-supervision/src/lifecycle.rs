@@ -1,8 +1,8 @@
 //! The stages in which a supervisor or an actor group stops.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use actor_core::{ActorSystem, BoxFuture, Exit, ExitReason, later, may_block_child};
+use actor_core::{ActorSystem, BoxFuture, Exit, ExitReason, Waits, await_end, await_request, later};
 use actor_wire::now;
 use tokio::sync::watch;
 
@@ -20,6 +20,8 @@ pub(crate) struct Lifecycle {
     /// `true` when no child or member is left.
     stopped: watch::Sender<bool>,
     ended: watch::Sender<Option<ExitReason>>,
+    /// What the engine waits for.
+    pub(crate) waits: Arc<Waits>,
 }
 
 impl Lifecycle {
@@ -66,7 +68,7 @@ impl Lifecycle {
 
     /// Waits until no child or member is left.
     pub(crate) async fn stopped(&self) {
-        let _ = may_block_child(self.stopped.subscribe().wait_for(|stopped| *stopped)).await;
+        let _ = await_request(self.waits.clone(), self.stopped.subscribe().wait_for(|stopped| *stopped)).await;
     }
 
     /// Records the reason for the end, and wakes the tasks that wait in `ended`.
@@ -93,9 +95,12 @@ impl Lifecycle {
     /// Waits for the end, and returns the reason.
     pub(crate) fn ended(&self) -> impl Future<Output = ExitReason> + Send + use<> {
         let mut ended = self.ended.subscribe();
+        let asked = self.asked.subscribe();
+        let waits = self.waits.clone();
         async move {
-            let reason = may_block_child(ended.wait_for(Option::is_some)).await.ok().and_then(|reason| reason.clone());
-            reason.unwrap_or_else(gone)
+            let is_stopping = move || asked.borrow().is_some();
+            let reason = await_end(waits, is_stopping, ended.wait_for(Option::is_some)).await;
+            reason.ok().and_then(|reason| reason.clone()).unwrap_or_else(gone)
         }
     }
 }

@@ -11,7 +11,7 @@ use std::{
 
 use actor_core::{
     ActorSystem, BoxFuture, Dispatcher, DistributedActor, ErasedRef, Exit, ExitReason, IdOf, RestartableActor,
-    SpawnOptions, SpawnSystem, WorkerFactory, later, options_of_child,
+    SpawnOptions, SpawnSystem, Waits, WorkerFactory, later, options_of_child,
 };
 use actor_wire::{lock, now};
 
@@ -111,6 +111,16 @@ where
 
     fn awaits_children(&self) -> bool {
         self.restartable.as_ref().is_some_and(RestartableActor::awaits_children)
+    }
+
+    fn waits(&self) -> Option<Arc<Waits>> {
+        self.restartable.as_ref().map(RestartableActor::waits)
+    }
+
+    fn set_supervisor(&self, supervisor: &Arc<Waits>) {
+        if let Some(actor) = &self.restartable {
+            actor.set_supervisor(supervisor.clone());
+        }
     }
 
     fn end(&mut self, reason: &ExitReason) {

@@ -6,7 +6,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_core::{BoxFuture, Dispatcher, Exit, ExitReason};
+use actor_core::{BoxFuture, Dispatcher, Exit, ExitReason, Waits};
 
 use crate::{
     added::LostChildren,
@@ -74,6 +74,11 @@ impl<S: SupervisionSystem, B: Nestable<S>> ChildDriver<S> for Nested<S, B> {
         if let Some((handle, _)) = &self.running {
             B::shared(handle).ask_to_stop(AT_ONCE);
         }
+    }
+
+    fn waits(&self) -> Option<Arc<Waits>> {
+        let (handle, _) = self.running.as_ref()?;
+        Some(B::shared(handle).lifecycle.waits.clone())
     }
 
     fn end(&mut self, _: &ExitReason) {

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use actor_core::{ActorRef, BoxFuture, Callable, DescribeSupervisor, SupervisorReport, may_block_child};
+use actor_core::{ActorRef, BoxFuture, Callable, DescribeSupervisor, SupervisorReport, await_request};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -57,9 +57,12 @@ impl<S> Shared<S> {
     /// Sends a command and waits for the reply. Returns `None` if the supervisor has ended.
     pub(crate) async fn ask<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command<S>) -> Option<T> {
         let (sender, receiver) = oneshot::channel();
-        self.commands.send(command(sender)).await.ok()?;
+        let reply = async {
+            self.commands.send(command(sender)).await.ok()?;
+            receiver.await.ok()
+        };
         // The supervisor may be waiting for the end of the caller's parent.
-        may_block_child(receiver).await.ok()
+        await_request(self.lifecycle.waits.clone(), reply).await
     }
 
     /// Sends a command that can fail, and waits for the reply.

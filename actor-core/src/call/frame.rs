@@ -13,7 +13,7 @@ use std::{
 
 use actor_wire::OnDrop;
 
-use super::{header::Header, metadata::Metadata, scope::Named};
+use super::{header::Header, metadata::Metadata, scope::Named, waits::Waits};
 use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
 
 // One pointer, because the processor stalls if it copies a wider value that was just written in parts.
@@ -94,7 +94,7 @@ pub(crate) struct MethodFrame {
 }
 
 /// An actor that runs a method.
-pub(crate) trait OpensScope {
+pub(crate) trait OpensScope: Named {
     /// Lets other calls descend from a running method. Returns the number of its call, and the actor.
     fn open_call(&self, frame: &MethodFrame) -> Option<(u64, Arc<dyn Named>)>;
 }
@@ -201,6 +201,11 @@ impl CallScope {
 /// Returns the scope of the current frame, and creates it at the first use. Requires `HAS_FRAME`.
 fn current_scope() -> Option<CallScope> {
     CURRENT.with(|&Current { frame, actor }| frame.scope().or_else(|| frame.open(actor?)).cloned())
+}
+
+/// Returns the waits of the actor whose method or hook this thread is polling.
+pub(super) fn current_waits() -> Option<Arc<Waits>> {
+    if MODE.get().has(HAS_FRAME) { CURRENT.with(|current| current.actor?.waits()) } else { None }
 }
 
 /// Returns `true` if this thread runs a method, hook or constructor of an actor. Messages sent there must not wait for

@@ -2,7 +2,6 @@
 
 pub(crate) mod any_call;
 mod awake;
-pub(crate) mod blocked;
 pub(crate) mod cancel;
 pub(crate) mod cast;
 pub(crate) mod deadline;
@@ -38,6 +37,8 @@ pub(crate) mod stream_arguments;
 pub(crate) mod target;
 pub(crate) mod trace;
 mod unawaited;
+pub(crate) mod waiting;
+pub(crate) mod waits;
 pub(crate) mod when_local;
 
 use std::{

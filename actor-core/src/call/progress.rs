@@ -11,7 +11,6 @@ use tracing::Span;
 use super::{
     CallOptions, CallStage,
     any_call::{AnyCall, MethodFacts},
-    blocked::{Wait, keep_wait},
     direct::{Begun, InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
     header::Header,
@@ -180,11 +179,9 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             self.options.reopen_for_stream(system, &mut header);
         }
         let entered = self.options.remote_span().map(Span::enter);
-        // This node cannot know what a call to another one waits for.
-        let wait = Wait::begin(header.parent.as_ref(), || true);
         let reply = limit_call(system, header.timeout, self.call.send(system, id, encoder, header, cx.waker()));
         drop(entered);
-        let has_waker = self.reply.insert(keep_wait(reply, wait)).has_waker();
+        let has_waker = self.reply.insert(reply).has_waker();
         if has_waker { Poll::Pending } else { self.poll_waiting(cx) }
     }
 

@@ -6,7 +6,7 @@
 use std::{
     mem,
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, Weak},
     task::{Context, Poll, Waker, ready},
     time::Duration,
 };
@@ -15,15 +15,16 @@ use actor_wire::{Instant, runtime::PanicWatch};
 
 use super::{
     awake::AwakeTime,
-    blocked::Wait,
     deadline::Expiry,
     header::Header,
     parts::CallParts,
     reply_cell::{ReplyCell, ReplyReceiver, Waited},
     result_to::{Receiver, ResultCell},
+    waiting::record_wait,
+    waits::{Turn, Wait, WaitFor, Waits},
 };
 use crate::{
-    ActorSystem, CallError, CallScope, CancelToken, MethodInfo, Never, Outcome, SystemError,
+    ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
     cell::{ActorCell, Ticket},
     scheduler::tick::Listed,
     system::any_result::{AnyResult, AwaitedResult},
@@ -42,7 +43,7 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     awake: Option<AwakeTime>,
     /// In a web page, notices a panic, after which no reply would come.
     page: PanicWatch,
-    /// Set if a child actor waits for this call.
+    /// Set if an actor waits for this call, and has found it still queued.
     wait: Option<Arc<Wait>>,
     /// `true` until the first poll, if the reply has got the caller's waker when it was made.
     has_waker: bool,
@@ -173,13 +174,19 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
         }
     }
 
-    /// If a child actor makes this call and it is still queued, records that wait, so that the end of the child's
-    /// parent does not wait for a blocked child.
+    /// Records the wait, if an actor makes this call and it is still queued.
+    #[cold]
     fn note_wait(&mut self) {
-        if self.wait.is_none() && self.reply.cell.is_queued() {
-            let cell = self.reply.cell.clone();
-            self.wait = Wait::begin(CallScope::current().as_ref(), move || cell.is_queued());
+        // A plain actor that was idle begins the call next.
+        let may_be_held_up = self.ticket.is_some() || self.actor.rare.is_some();
+        if self.wait.is_some() || !may_be_held_up || !self.reply.cell.is_queued() {
+            return;
         }
+        let callee = self.ticket.as_ref().map_or(self.actor, |ticket| ticket.taker(self.actor));
+        self.wait = record_wait(|| {
+            let turn = QueuedTurn { reply: Arc::downgrade(&self.reply.cell), callee: callee.me.clone() };
+            (callee.waits(), WaitFor::Turn(Box::new(turn)))
+        });
     }
 
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
@@ -212,6 +219,10 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         } else if self.list() {
+            // An end may depend on this call, and should not have to wait for the tick.
+            if self.ticket.is_some() && self.actor.is_known_to_be_down() {
+                self.note_wait();
+            }
             // The cell has the caller's waker already.
             return Poll::Pending;
         } else {
@@ -232,6 +243,30 @@ impl<S: ActorSystem> Drop for QueuedCall<'_, S> {
     fn drop(&mut self) {
         if !self.is_over {
             self.abandon();
+        }
+    }
+}
+
+/// The turn of a call that an actor waits for.
+struct QueuedTurn<S: ActorSystem> {
+    reply: Weak<ResultCell<S>>,
+    callee: Weak<ActorCell<S>>,
+}
+
+impl<S: ActorSystem> Turn for QueuedTurn<S> {
+    fn has_come(&self) -> bool {
+        self.reply.upgrade().is_none_or(|reply| !reply.is_queued())
+    }
+
+    fn restarter(&self) -> Option<Arc<Waits>> {
+        self.callee.upgrade()?.owner()?.restarter()
+    }
+
+    fn refuse(&self) {
+        let Some(callee) = self.callee.upgrade() else { return };
+        let Some(reply) = self.reply.upgrade() else { return };
+        for job in callee.mailbox.remove_all(|job| job.replies_to(&*reply)) {
+            callee.refuse(job, callee.stopped());
         }
     }
 }

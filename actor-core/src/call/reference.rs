@@ -18,7 +18,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, se
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold,
     IdOf, Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
-    cell::ActorCell,
+    cell::Counted,
     lifecycle::end_listeners::Ended,
     system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf},
 };
@@ -434,7 +434,7 @@ pub struct Termination {
 
 impl Termination {
     /// Returns the result of a request to stop an actor of this system.
-    pub(crate) fn after_stop<S: ActorSystem>(cell: &Arc<ActorCell<S>>) -> Self {
+    pub(crate) fn after_stop<S: ActorSystem>(cell: &Counted<S>) -> Self {
         let is_entity = cell.owner().is_some_and(|owner| owner.presence().is_some());
         if !is_entity {
             return Self { ended: Ended::Waiting(cell.ended()) };

@@ -13,8 +13,12 @@ use super::{
     header::Header,
     metadata::Metadata,
     trace::{TRACE_STATE, checked_trace_state},
+    waits::Waits,
 };
-use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent, cell::children::AsChild};
+use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent};
+
+/// The method's name for a stop hook in a chain of calls.
+const STOP_HOOK: &str = "#[on_stop]";
 
 /// A running call, with the chain of calls that led to it.
 #[derive(Clone)]
@@ -49,8 +53,8 @@ pub(crate) trait Named: Send + Sync {
     /// Reports that a one-way message to the actor has failed.
     fn report_failure(&self, _: &'static MethodInfo, _: SystemError) {}
 
-    /// Returns what the actor shares with its parent, if it is a child.
-    fn as_child(&self) -> Option<&AsChild> {
+    /// Returns what the actor waits for.
+    fn waits(&self) -> Option<Arc<Waits>> {
         None
     }
 }
@@ -106,6 +110,17 @@ impl CallScope {
     /// Creates the scope of an actor's stop hook. That is no call, so the calls that it makes begin their chains.
     pub(crate) fn of_stop_hook(actor: Arc<dyn Named>) -> Self {
         Self::without_call(ActorName::Here(actor), None, None)
+    }
+
+    /// Creates the scope of a child's stop hook. It appears in chains, so that the parent recognizes a call that the hook
+    /// makes through another node.
+    pub(crate) fn of_childs_stop_hook(call: u64, actor: Arc<dyn Named>) -> Self {
+        Self::enter_method(call, actor, STOP_HOOK, Header::default())
+    }
+
+    /// Returns `false` for a hook, and for code outside of any actor.
+    pub(crate) fn is_call(&self) -> bool {
+        self.depth() > 0 && self.method() != STOP_HOOK
     }
 
     /// Creates the scope of code outside of any actor.
@@ -322,13 +337,23 @@ impl CallScope {
         self.chain().any(|scope| is_wanted(scope.0.call))
     }
 
-    /// Returns the child actors that wait for this call, including the one that runs it.
-    pub(super) fn waiting_children(&self) -> impl Iterator<Item = &AsChild> {
-        let scopes = std::iter::successors(Some(self), |scope| scope.waiting_parent());
-        scopes.filter_map(|scope| match &scope.0.actor {
-            ActorName::Here(actor) => actor.as_child(),
+    /// Returns the actors of this process that wait for this call, including the one that runs it.
+    pub(super) fn waiting_actors(&self) -> impl Iterator<Item = Arc<Waits>> {
+        self.waiting_scopes().filter_map(|scope| match &scope.0.actor {
+            ActorName::Here(actor) => actor.waits(),
             ActorName::Elsewhere(_) => None,
         })
+    }
+
+    /// Returns the ids of all actors that wait for this call, including the one that runs it.
+    pub(crate) fn waiting_names(&self) -> impl Iterator<Item = String> {
+        self.waiting_scopes().map(Self::actor)
+    }
+
+    /// Returns the scopes whose actors wait for this call. That leaves out those from [`beside`](Self::beside).
+    fn waiting_scopes(&self) -> impl Iterator<Item = &Self> {
+        let scopes = std::iter::successors(Some(self), |scope| scope.waiting_parent());
+        scopes.filter(|scope| scope.0.original.as_ref().is_none_or(|original| original.call() == scope.call()))
     }
 
     /// Describes the calls in words, root first.

@@ -27,7 +27,7 @@ use crate::{
     ActorSystem, MethodInfo, SystemError, Terminated,
     call::frame::MethodKind,
     catch_panic,
-    lifecycle::hooks,
+    lifecycle::hooks::StopHookRun,
     scheduler::{
         estimate::{Estimate, RunMode, is_sample},
         next_task::{begin_long_method, free_thread, has_other_workers, has_workers, release_stranded},
@@ -443,7 +443,7 @@ impl<S: ActorSystem> ActorCell<S> {
         time: Option<Instant>,
     ) -> Ran<S> {
         let JobHead { method, kind, .. } = queued.head;
-        if kind == MethodKind::Shared {
+        if kind == MethodKind::Shared && method.is_some() {
             let jobs_max = self.turn_length_max() / SHORT_TO_LONG;
             return interleave(self, state, queued.into(), jobs_max);
         }
@@ -582,7 +582,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
         let cell = self.clone();
         turn.waits_for(Box::pin(async move {
-            hooks::stop(&cell, cell.actor_type, &mut state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
+            StopHookRun::of(&cell).run(&mut state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
             (state, JobEnd::StoppedNow)
         }))
     }

@@ -11,23 +11,23 @@ use actor_wire::{drop_safely, runtime::EnterGuard};
 
 use super::{
     ActorType, CellState, Envelope, StateOwner,
-    children::AsChild,
     input_calls::InputCalls,
     mailbox::Mailbox,
+    references::References,
     task::{ActorTask, Rest},
 };
 use crate::{
     ActorSystem, BoxFuture, DeadLetter, Ending, ExitReason, MethodInfo, SystemError, Terminated, WeakAnyLocal,
     call::{
-        blocked::may_block_child,
         enqueue::Stop,
-        frame::{MethodFrame, MethodKind, OpensScope, PanicText},
+        frame::PanicText,
         parts::Purpose,
-        scope::Named,
+        waiting::record_wait,
+        waits::{WaitFor, Waits},
     },
     lifecycle::{
         end_listeners::{EndListeners, LinkTable},
-        hooks,
+        hooks::{self, StopHookRun},
         link::ActorEnd,
         options::CellOptions,
     },
@@ -51,6 +51,7 @@ pub(crate) struct ActorCell<S: ActorSystem> {
     /// Set if the actor has unusual options. Boxed, because that is rare.
     pub(crate) rare: Option<Box<RareOptions<S>>>,
     pub(crate) me: Weak<Self>,
+    pub(crate) references: References,
 }
 
 impl<S: ActorSystem> Deref for ActorCell<S> {
@@ -154,8 +155,21 @@ impl<S: ActorSystem> CellCore<S> {
         self.listeners.get_or_init(Arc::default)
     }
 
-    pub(crate) fn input_calls(&self) -> &Arc<InputCalls> {
-        self.listeners().input_calls.get_or_init(Arc::default)
+    /// Returns a clone that shares the listeners.
+    pub(crate) fn shared_core(&self) -> Self {
+        self.listeners();
+        self.clone()
+    }
+
+    /// Returns the waits of an actor that is no worker, or whose cell is gone.
+    pub(super) fn own_waits(&self) -> Arc<Waits> {
+        let waits = self.listeners().waits();
+        waits.name.get_or_init(|| self.id.to_string());
+        waits
+    }
+
+    pub(crate) fn input_calls(&self) -> &InputCalls {
+        self.listeners().input_calls.get_or_init(Box::default)
     }
 
     /// Returns `true` if the actor has ended forever, and all that it has owned is gone.
@@ -188,6 +202,7 @@ impl<S: ActorSystem> ActorCell<S> {
         state: &mut FirstState<'_, S>,
     ) -> Arc<Self> {
         let CellOptions { mailbox_length_max, evicts, are_rare, .. } = &options;
+        let references = References::new(options.is_child);
         let owner_sees_jobs = owner.as_ref().is_some_and(|owner| owner.sees_jobs());
         let boxes_messages = *evicts || owner_sees_jobs || actor_type.has_conditions;
         let is_rare = *are_rare || owner.is_some() || boxes_messages;
@@ -200,7 +215,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 Some(state) => Mailbox::new(state, capacity),
                 None => Mailbox::vacant(capacity),
             };
-            Self { mailbox, core, actor_type, rare, me: me.clone() }
+            Self { mailbox, core, actor_type, rare, me: me.clone(), references }
         })
     }
 
@@ -291,7 +306,70 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Waits for the end of the actor, without keeping it alive.
     pub(crate) fn ended(&self) -> std::pin::Pin<Box<dyn Future<Output = Terminated> + Send + Sync>> {
         let listeners = self.listeners().clone();
-        Box::pin(async move { may_block_child(listeners.terminated.wait()).await.clone() })
+        let me = self.me.clone();
+        Box::pin(async move {
+            let _wait = record_wait(|| {
+                let waits = me.upgrade().map_or_else(|| listeners.waits(), |cell| cell.waits());
+                let has_begun = move || me.upgrade().is_none_or(|cell| cell.is_ending_for_good());
+                (waits, WaitFor::End(Box::new(has_begun)))
+            });
+            listeners.terminated.wait().await.clone()
+        })
+    }
+
+    fn is_ending_for_good(&self) -> bool {
+        !self.may_return() && (self.is_unreferenced() || !self.mailbox.takes_input())
+    }
+
+    /// Returns what the actor waits for.
+    pub(crate) fn waits(&self) -> Arc<Waits> {
+        match self.owner().and_then(|owner| owner.front()) {
+            Some(front) => front.own_waits(),
+            None => self.own_waits(),
+        }
+    }
+
+    /// Returns the waits, if an actor has waited for this one, or this one for another.
+    #[inline]
+    fn known_waits(&self) -> Option<&Arc<Waits>> {
+        self.listeners.get()?.waits.get()
+    }
+
+    /// Wakes the parents and supervisors whose wait depends on this actor.
+    #[inline(never)]
+    pub(super) fn wake_ends(&self) {
+        if self.awaits_children() {
+            self.waits().note_change();
+        } else if let Some(waits) = self.known_waits() {
+            waits.note_change();
+        }
+    }
+
+    /// Returns `true` while only its children keep the end of a state from being announced.
+    pub(crate) fn awaits_children(&self) -> bool {
+        self.listeners.get().is_some_and(|listeners| listeners.awaits_children.load(Relaxed))
+    }
+
+    /// Returns `true` if the actor waits for its next state. A hint, which is cheap for most actors.
+    #[inline]
+    pub(crate) fn is_known_to_be_down(&self) -> bool {
+        self.owner().is_some_and(|owner| self.known_waits().is_some() && owner.is_vacant())
+    }
+
+    /// Wakes the pending methods and ends, for example so that they notice that a shutdown has begun.
+    #[cold]
+    pub(crate) fn wake_running(&self) {
+        self.take_over_from_caller();
+        self.mailbox.wake_running();
+        for part in &self.busy_parts() {
+            part.mailbox.wake_running();
+        }
+        self.wake_ends();
+    }
+
+    /// Returns the cells that run calls for this actor now, if it is a cloned server.
+    pub(crate) fn busy_parts(&self) -> Vec<Arc<Self>> {
+        self.owner().map(|owner| owner.busy_parts()).unwrap_or_default()
     }
 
     /// Asks the actor to stop, without waiting for its clients.
@@ -392,6 +470,8 @@ impl<S: ActorSystem> ActorCell<S> {
             self.gone(end, &mut None);
         } else if let Some(listeners) = self.listeners.get() {
             listeners.forget_kills_if(|| owner.is_vacant());
+            // The queued calls now wait for the supervisor.
+            self.wake_ends();
         }
     }
 
@@ -521,18 +601,14 @@ impl<S: ActorSystem> ActorCell<S> {
             self.resign_id();
         }
         if self.has_on_stop() {
-            // The hook may spawn tasks and children. Create the listeners first, so that both clones of the core share
-            // them.
-            self.listeners();
-            let core = self.core.clone();
-            let actor_type = self.actor_type;
+            let hook = StopHookRun::of(self);
             let mut final_state =
-                DropInLoop(Some(FinalState { state: Some(state), core: Some(core.clone()), counted, keeps_id }));
+                DropInLoop(Some(FinalState { state: Some(state), core: Some(self.shared_core()), counted, keeps_id }));
             // The thread of a dispatcher ends with its last handle, which may be that of this cell.
             let dispatcher = self.dispatcher().cloned();
             let stopped = async move {
                 if let Some(FinalState { state: Some(state), .. }) = &mut final_state.0 {
-                    hooks::stop(&core, actor_type, state, &|_| false).await;
+                    hook.run(state, &|_| false).await;
                 }
                 drop(final_state);
                 drop(dispatcher);
@@ -572,63 +648,6 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if the actor may get another state.
     pub(crate) fn may_return(&self) -> bool {
         self.owner().is_some_and(|owner| owner.may_return())
-    }
-}
-
-impl<S: ActorSystem> OpensScope for ActorCell<S> {
-    fn open_call(&self, frame: &MethodFrame) -> Option<(u64, Arc<dyn Named>)> {
-        // The scope may outlive the method, and an input must not keep its actor alive.
-        let me: Arc<dyn Named> = if frame.is_input { Arc::new(self.core.clone()) } else { self.me.upgrade()? };
-        let call = self.system.mint_call_id();
-        match frame.kind {
-            MethodKind::Shared => self.mailbox.begin_shared(Some(call)),
-            MethodKind::Sync | MethodKind::Async => self.mailbox.set_running(call),
-        }
-        if let Some(owner) = self.owner() {
-            owner.call_was_opened(call);
-        }
-        Some((call, me))
-    }
-}
-
-impl<S: ActorSystem> Named for ActorCell<S> {
-    fn name(&self) -> String {
-        self.core.name()
-    }
-
-    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
-        self.core.run_beside(rest);
-    }
-
-    fn as_child(&self) -> Option<&AsChild> {
-        self.core.as_child()
-    }
-
-    fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
-        self.core.report_failure(method, error);
-    }
-}
-
-impl<S: ActorSystem> Named for CellCore<S> {
-    fn name(&self) -> String {
-        self.id.to_string()
-    }
-
-    fn as_child(&self) -> Option<&AsChild> {
-        Self::as_child(self)
-    }
-
-    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
-        // A shutdown waits for this, as for the actor's methods.
-        let counted = self.delegations().add();
-        drop(self.execute(Box::pin(async move {
-            rest.await;
-            drop(counted);
-        })));
-    }
-
-    fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
-        self.dead_letter(Some(method), error);
     }
 }
 

@@ -66,8 +66,8 @@ impl<S: ActorSystem> Ticket<S> {
     }
 
     /// Returns the actor whose mailbox holds the job.
-    fn taker<'a>(&'a self, asked: &'a ActorCell<S>) -> &'a ActorCell<S> {
-        self.redirected.as_ref().map_or(asked, |taker| &*taker.0)
+    pub(crate) fn taker<'a>(&'a self, asked: &'a ActorCell<S>) -> &'a ActorCell<S> {
+        self.redirected.as_ref().map_or(asked, |taker| &taker.0)
     }
 }
 
@@ -482,6 +482,10 @@ impl<S: ActorSystem> ActorCell<S> {
                 }
                 if let Some(owner) = self.owner_of_jobs() {
                     owner.state_is_needed(self);
+                }
+                // The end of the last state may wait for this job's caller.
+                if self.rare.is_some() {
+                    self.wake_ends();
                 }
                 Ok(Some(Ticket { number: ticket, has_room, redirected: None }))
             }

@@ -15,9 +15,8 @@ use crate::{
     call::{
         cancel::QueuesCalls,
         enqueue::{EnqueueMode, Stop, WhenFull},
-        scope::Named,
     },
-    cell::{ActorCell, Job},
+    cell::{ActorCell, Counted, Job},
     lifecycle::end_listeners::Ended,
 };
 
@@ -68,7 +67,7 @@ impl<S: ActorSystem> AnyLocal<S> {
             cell.mailbox.look(max, &methods_if_busy)
         };
         let mut state = look(&self.0, waiting_max);
-        for part in &self.busy_parts() {
+        for part in &self.0.busy_parts() {
             state.running.append(&mut look(part, 0).running);
         }
         if let Some(listeners) = self.0.listeners.get()
@@ -83,12 +82,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     #[must_use]
     pub fn may_be_stuck(&self) -> bool {
         self.0.take_over_from_caller();
-        self.0.mailbox.may_be_stuck() || self.busy_parts().iter().any(|part| part.mailbox.may_be_stuck())
-    }
-
-    /// Returns the cells that run calls for this actor now, if it is a cloned server.
-    pub(crate) fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
-        self.0.owner().map(|owner| owner.busy_parts()).unwrap_or_default()
+        self.0.mailbox.may_be_stuck() || self.0.busy_parts().iter().any(|part| part.mailbox.may_be_stuck())
     }
 
     /// Runs a method like [`execute_distributed_target`], for a caller that has looked up the method already.
@@ -134,7 +128,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     ///
     /// If the call waits in this actor's mailbox, its handler is called before this returns.
     pub fn cancel(&self, call: &CancelToken) {
-        let Some(ticket) = call.ticket_at(&*self.0) else { return call.cancel() };
+        let Some(ticket) = call.ticket_at(&**self.0) else { return call.cancel() };
         call.set_cancelled();
         if let Some(job) = self.0.mailbox.withdraw(ticket) {
             self.0.refuse(job, SystemError::Cancelled);
@@ -168,13 +162,13 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// Waits until the mailbox has room for the call for which [`serve`](Self::serve) has returned this token.
     #[doc(hidden)]
     pub fn poll_room(&self, call: &CancelToken, waker: &Waker) -> Poll<()> {
-        call.ticket_at(&*self.0).map_or(Poll::Ready(()), |ticket| self.0.mailbox.poll_admitted(ticket, waker))
+        call.ticket_at(&**self.0).map_or(Poll::Ready(()), |ticket| self.0.mailbox.poll_admitted(ticket, waker))
     }
 
     /// Removes such a call from the mailbox without answering it. Returns `false` if it has begun.
     #[doc(hidden)]
     pub fn withdraw(&self, call: &CancelToken) -> bool {
-        call.ticket_at(&*self.0).and_then(|ticket| self.0.mailbox.withdraw(ticket)).is_some()
+        call.ticket_at(&**self.0).and_then(|ticket| self.0.mailbox.withdraw(ticket)).is_some()
     }
 
     /// Asks the actor to stop as soon as its running method has ended.
@@ -204,15 +198,6 @@ impl<S: ActorSystem> AnyLocal<S> {
     #[must_use]
     pub fn is_stopping(&self) -> bool {
         self.0.mailbox.is_stopping() || self.0.mailbox.has_ended()
-    }
-
-    /// Wakes the pending methods, for example so that they notice that a shutdown has begun.
-    pub(crate) fn wake_running(&self) {
-        self.0.take_over_from_caller();
-        self.0.mailbox.wake_running();
-        for part in &self.busy_parts() {
-            part.mailbox.wake_running();
-        }
     }
 
     /// Returns `true` if the actor may get another state when the present one has ended.
@@ -259,7 +244,7 @@ impl<S: ActorSystem> QueuesCalls for ActorCell<S> {
 
 impl<S: ActorSystem> fmt::Debug for AnyLocal<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "AnyLocal({})", self.0.name())
+        write!(f, "AnyLocal({})", self.0.id)
     }
 }
 
@@ -273,7 +258,16 @@ impl<S: ActorSystem> WeakAnyLocal<S> {
     /// Returns the actor, unless it is gone.
     #[must_use]
     pub fn upgrade(&self) -> Option<AnyLocal<S>> {
-        self.0.upgrade().map(AnyLocal)
+        Some(AnyLocal(Counted::new(self.0.upgrade()?)))
+    }
+
+    /// Lets a tool look at the actor, unless it is gone. Unlike after an `upgrade`, the actor does not seem to be in use.
+    #[doc(hidden)]
+    pub fn visit<R>(&self, look: impl FnOnce(&AnyLocal<S>) -> R) -> Option<R> {
+        let cell = self.0.upgrade()?;
+        let _visit = cell.visit();
+        let actor = AnyLocal(Counted::new(cell.clone()));
+        Some(look(&actor))
     }
 }
 

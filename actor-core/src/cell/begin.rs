@@ -68,7 +68,9 @@ impl<S: ActorSystem> ActorCell<S> {
                 self.count_begun(method);
             }
             let _running = note_running(&self.system, method);
-            catch_without_frame(|| without_budget(|| run(&mut *state.actor)))
+            let ran = catch_without_frame(|| without_budget(|| run(&mut *state.actor)));
+            self.end_poll();
+            ran
         };
         ran.map_err(|text| self.sync_panicked(state, method, job, text))
     }

@@ -1,136 +1,69 @@
-//! The children of a state that has ended. Its end waits for those that end with it, as long as they can go on.
+//! The children of a state that has ended.
 //!
-//! A child ends with its parent if nothing else refers to it, or if it is stopping anyway. Nothing reports that a child
-//! is left with references, so the parent looks at its children again and again.
-//!
-//! The wait must not harm a child. So the parent does not wait for a child that is [blocked](Wait) by another actor, or
-//! in a shutdown. It also gives up before the child's hook or a call to the parent would run out of time.
+//! Its end waits for the children that end with it, up to a time limit. Those are the ones without references
+//! (`references.rs`), and the ones that are stopping anyway. It never waits for a child that is known to wait for it
+//! (`call/waits.rs`).
 
 use std::{
-    sync::{
-        Arc, Mutex, Weak,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+    future::poll_fn,
+    pin::pin,
+    sync::{Arc, Weak, atomic::Ordering::Relaxed},
+    task::Poll,
     time::Duration,
 };
 
-use actor_wire::{Pauses, after, lock, now, runtime::workers};
+use actor_wire::{Instant, after, now};
 
-use super::{ActorCell, CellCore};
+use super::{ActorCell, CellCore, references::Fate};
 use crate::{
-    ActorSystem, AnyLocal, WeakAnyLocal,
-    call::blocked::Wait,
-    lifecycle::{end_listeners::EndListeners, hooks::within_limit},
-    push_and_tidy, yield_now,
+    ActorSystem, AnyLocal,
+    call::waits::{Changes, Reach, WaitFor, Waits},
+    lifecycle::hooks::within_limit,
 };
 
-/// Pauses between two looks at the children.
-const LOOK_PAUSE_MIN: Duration = Duration::from_millis(1);
-const LOOK_PAUSES: Pauses = Pauses::new(LOOK_PAUSE_MIN, Duration::from_millis(20));
-/// Looks in a row that have to find references to all children that are left. Another thread may hold one for just a moment.
-const LOOKS_MIN: u32 = 10;
-/// Replaces `LOOKS_MIN` while the scheduler or an input may hold a reference, too. Their thread may have been
-/// preempted.
-const LOOKS_MAX: u32 = 100;
-/// Time for the methods of a child whose parent was killed. The parent may have hung in one of them.
-const KILLED_TIME_MAX: Duration = Duration::from_millis(500);
-
-/// What an actor from `Context::spawn` shares with the end of its parent.
-#[derive(Default)]
-pub(crate) struct AsChild {
-    /// `true` if the parent has ended, and nothing else refers to the child.
-    is_abandoned: AtomicBool,
-    waits: Mutex<Vec<Weak<Wait>>>,
-}
-
-impl AsChild {
-    pub(crate) fn is_abandoned(&self) -> bool {
-        self.is_abandoned.load(Relaxed)
-    }
-
-    pub(crate) fn add_wait(&self, wait: &Arc<Wait>) {
-        push_and_tidy(&mut lock(&self.waits), Arc::downgrade(wait), |known| known.strong_count() > 0);
-    }
-
-    /// Returns `true` if the child has waited long for another actor, which may in turn wait for the parent's end.
-    fn is_blocked(&self) -> bool {
-        let waits = lock(&self.waits).clone();
-        waits.iter().filter_map(Weak::upgrade).any(|wait| wait.blocks())
-    }
-}
+/// Time for children whose end is [in doubt](Outlook::InDoubt).
+const DOUBT_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// A child that its parent no longer keeps alive.
-pub(crate) struct Child<S: ActorSystem> {
-    pub(super) actor: WeakAnyLocal<S>,
-    listeners: Arc<EndListeners<S>>,
-    is_awaited: bool,
+pub(super) struct Child<S: ActorSystem> {
+    pub(super) cell: Weak<ActorCell<S>>,
+    core: CellCore<S>,
+    type_name: &'static str,
 }
 
-/// How far a child is from its end.
-#[derive(PartialEq)]
-enum ChildStage {
-    Referenced,
-    /// It has no references, and ends when its methods have run.
-    Abandoned,
-    /// It has references, but was asked to stop.
-    Stopping,
-    /// It runs its stop hook, or is being dropped.
-    Ending,
+/// Whether a child will end before its parent.
+#[derive(Clone, Copy, PartialEq)]
+enum Outlook {
+    Ends,
+    /// Its references may be momentary, or it watches an actor that is not ending. Or its parent was killed, perhaps because
+    /// it hung in a method of this child.
+    InDoubt,
+    /// It lives on, or waits for the parent.
+    Outlasts,
 }
 
 impl<S: ActorSystem> Child<S> {
     /// Drops the parent's reference.
     pub(super) fn release(child: AnyLocal<S>) -> Self {
-        Self { actor: child.downgrade(), listeners: child.0.listeners().clone(), is_awaited: false }
+        let cell = &child.0;
+        cell.report_fate(cell.references.ask_for_fate());
+        Self { cell: cell.me.clone(), core: cell.shared_core(), type_name: child.type_name() }
     }
 
-    /// Finds out whether the parent has to wait for this child. Returns `false` if the child has ended.
-    ///
-    /// Unless `may_work` is set, the parent waits only for a child that is past its methods.
-    fn look(&mut self, may_work: bool) -> bool {
-        if self.listeners.terminated.initialized() {
-            return false;
-        }
-        let stage = self.stage();
-        let shared = self.listeners.as_child();
-        let is_abandoned = stage == ChildStage::Abandoned;
-        // `Context::is_stopping` reads this flag. The child's pending methods are polled again, so that they see it.
-        let was_abandoned = shared.is_abandoned.swap(is_abandoned, Relaxed);
-        if is_abandoned
-            && !was_abandoned
-            && let Some(actor) = self.actor.upgrade()
-        {
-            actor.wake_running();
-        }
-        let ends = match stage {
-            ChildStage::Referenced => false,
-            ChildStage::Abandoned | ChildStage::Stopping => may_work,
-            ChildStage::Ending => true,
-        };
-        self.is_awaited = ends && !shared.is_blocked();
-        true
+    fn has_ended(&self) -> bool {
+        self.core.listeners().terminated.initialized()
     }
 
-    /// Returns `true` if the child is idle and has no inputs. Its references can then be counted.
-    fn is_settled(&self) -> bool {
-        self.actor.upgrade().is_none_or(|AnyLocal(cell)| !cell.input_calls().has_any.load(Relaxed) && !cell.is_busy())
-    }
-
-    /// Finds the stage from the child's mailbox, and from the references that are not those of its own methods.
-    fn stage(&self) -> ChildStage {
-        let Some(AnyLocal(cell)) = self.actor.upgrade() else { return ChildStage::Ending };
-        if cell.mailbox.has_ended() {
-            return ChildStage::Ending;
+    /// Returns the outlook, apart from what the child waits for.
+    fn own_outlook(&self, is_parent_killed: bool) -> Outlook {
+        let Some(cell) = self.cell.upgrade().filter(|cell| !cell.mailbox.has_ended()) else { return Outlook::Ends };
+        let is_stopping = !cell.mailbox.takes_input();
+        match cell.references.fate() {
+            Fate::Kept if !is_stopping => Outlook::Outlasts,
+            Fate::Undecided | Fate::Revived if !is_stopping => Outlook::InDoubt,
+            _ if is_parent_killed => Outlook::InDoubt,
+            _ => Outlook::Ends,
         }
-        // A method may begin or end meanwhile, and must not hide a reference.
-        let before = cell.references_of_activity();
-        let references = Arc::strong_count(&cell);
-        let of_activity = before.min(cell.references_of_activity());
-        // One reference is that of this function.
-        if references <= 1 + of_activity {
-            return ChildStage::Abandoned;
-        }
-        if cell.mailbox.takes_input() { ChildStage::Referenced } else { ChildStage::Stopping }
     }
 }
 
@@ -140,76 +73,141 @@ pub(super) async fn await_children<S: ActorSystem>(
     cell: Option<Arc<ActorCell<S>>>,
     mut children: Vec<Child<S>>,
 ) {
-    let settings = parent.system.settings();
-    // A child's stop hook may wait for the parent in a way that is not recorded, as through a channel. The limit is
-    // below `hook_time_max`, so that the parent gives up before that hook is cut short.
-    let limit = settings.hook_time_max / 10 * 9;
-    let deadline = after(limit);
-    let killed_deadline = after(KILLED_TIME_MAX);
-    let mut pauses = LOOK_PAUSES;
-    let mut quiet_looks = 0;
-    let mut settled_looks = 0;
-    parent.listeners().awaits_children.store(true, Relaxed);
-    // A shutdown waits for all actors itself. A supervisor would add up the times of its children's children.
-    while !parent.is_leaving() {
-        let may_work = now() < killed_deadline || !cell.as_ref().is_some_and(|cell| cell.mailbox.was_killed());
-        // A child with references stays on the list, because they may be those of a sibling that is ending.
-        children.retain_mut(|child| child.look(may_work));
-        // A look is quiet if no child is awaited. It is settled if, in addition, nothing runs that could hold a
-        // reference.
-        let is_quiet = !children.iter().any(|child| child.is_awaited);
-        quiet_looks = if is_quiet { quiet_looks + 1 } else { 0 };
-        let is_idle = settings.pool.as_ref().is_none_or(|pool| pool.is_idle());
-        let is_settled = is_quiet && is_idle && children.iter().all(Child::is_settled);
-        settled_looks = if is_settled { settled_looks + 1 } else { 0 };
-        if children.is_empty() || settled_looks >= LOOKS_MIN || quiet_looks >= LOOKS_MAX {
-            break;
-        }
-        if now() >= deadline {
-            if !is_quiet {
-                tracing::warn!(
-                    target: "distributed_actor",
-                    "actor {} ends without one of its children, which has not ended within {limit:?} (see \
-                     `Limits::hook_time_max`)",
-                    parent.id
-                );
+    if children.is_empty() {
+        return;
+    }
+    let mut end = ParentsEnd::begin(parent, cell);
+    loop {
+        let count = children.len();
+        let mut left = Vec::new();
+        for child in children {
+            end.await_child(&child).await;
+            if !child.has_ended() {
+                left.push(child);
             }
+        }
+        children = left;
+        // A child that has ended may have had the last reference to a sibling, or may have stopped it.
+        if children.len() == count {
             break;
         }
-        if !is_quiet {
-            let all_ended = async {
-                for child in children.iter().filter(|child| child.is_awaited) {
-                    child.listeners.terminated.wait().await;
+    }
+    end.warn_of_late(&children);
+}
+
+/// The end of a parent, while it waits for its children.
+struct ParentsEnd<'a, S: ActorSystem> {
+    parent: &'a CellCore<S>,
+    /// The cells in which calls wait for the next state: the parent's own, and then that of its pool.
+    cells: Vec<Arc<ActorCell<S>>>,
+    waits: Arc<Waits>,
+    limit: Duration,
+    deadline: Instant,
+    /// Set while the parent waits only for children whose end is in doubt.
+    doubt_deadline: Option<Instant>,
+}
+
+impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
+    fn begin(parent: &'a CellCore<S>, cell: Option<Arc<ActorCell<S>>>) -> Self {
+        let waits = cell.as_ref().map_or_else(|| parent.own_waits(), |cell| cell.waits());
+        let front = cell.as_ref().and_then(|cell| cell.owner()?.front());
+        parent.listeners().awaits_children.store(true, Relaxed);
+        // A child's stop hook may wait for the parent in a way that is not recorded, as through a channel. The limit is
+        // below `hook_time_max`, so that the parent gives up before that hook is cut short.
+        let limit = parent.system.settings().hook_time_max / 10 * 9;
+        let cells = cell.into_iter().chain(front).collect();
+        Self { parent, cells, waits, limit, deadline: after(limit), doubt_deadline: None }
+    }
+
+    /// Waits until the child has ended, will outlast the parent, or is out of time.
+    async fn await_child(&mut self, child: &Child<S>) {
+        if let Some(cell) = child.cell.upgrade() {
+            cell.report_fate(cell.references.ask_for_fate());
+        }
+        let mut recorded = None;
+        while !child.has_ended() {
+            let mut changes = Changes::default();
+            let was_killed = self.was_killed();
+            let deadline = match self.outlook(child, &mut changes) {
+                Outlook::Outlasts => return,
+                Outlook::InDoubt => *self.doubt_deadline.get_or_insert_with(|| after(DOUBT_TIME_MAX)),
+                Outlook::Ends => {
+                    self.doubt_deadline = None;
+                    self.deadline
                 }
             };
-            within_limit(&parent.system, pauses.take(), all_ended).await;
-        } else if workers() > 1 {
-            parent.system.sleep_until(after(LOOK_PAUSE_MIN)).await;
-        } else {
-            // No other thread can be in the middle of a turn.
-            yield_now().await;
+            let time = deadline.min(self.deadline).saturating_duration_since(now());
+            if time.is_zero() {
+                return;
+            }
+            recorded.get_or_insert_with(|| self.waits.begin(child.core.own_waits(), WaitFor::Child));
+            let mut ended = pin!(child.core.listeners().terminated.wait());
+            let event = poll_fn(|cx| {
+                let is_killed = self.cells.first().is_some_and(|cell| cell.mailbox.poll_stop_now(cx.waker()));
+                if is_killed != was_killed || ended.as_mut().poll(cx).is_ready() {
+                    return Poll::Ready(());
+                }
+                changes.poll(cx)
+            });
+            within_limit(&self.parent.system, time, event).await;
         }
     }
-    parent.listeners().awaits_children.store(false, Relaxed);
-}
 
-impl<S: ActorSystem> ActorCell<S> {
-    /// Returns how many references to the cell only serve its running methods.
-    fn references_of_activity(&self) -> usize {
-        if !self.is_busy() {
-            return 0;
+    /// Returns the child's outlook, and lets `changes` listen for what may change it.
+    fn outlook(&self, child: &Child<S>, changes: &mut Changes) -> Outlook {
+        let of_child = child.core.own_waits();
+        changes.listen(&of_child);
+        changes.listen(&self.waits);
+        let own_outlook = child.own_outlook(self.was_killed());
+        // A shutdown waits for all actors itself. A supervisor would add up the times of its children's children.
+        if own_outlook == Outlook::Outlasts || self.parent.is_leaving() {
+            return Outlook::Outlasts;
         }
-        let running = self.mailbox.running_methods();
-        // The scope of an input's call does not refer to the cell.
-        let scopes = running.scopes.saturating_sub(self.input_calls().pending.load(Relaxed));
-        // One each for the activity, for `Interleaving`, for every pending job, and for every scope.
-        1 + usize::from(running.interleave) + running.pending + scopes
+        let reach = Reach::of(&of_child, |_| true);
+        if reach.contains(&self.waits) || self.is_called_by(&reach) {
+            return Outlook::Outlasts;
+        }
+        let outlook = if reach.may_wait_forever() { Outlook::InDoubt } else { own_outlook };
+        changes.add(reach.changes);
+        outlook
+    }
+
+    /// Returns `true` if one of these actors waits for a call in the parent's mailbox, also through other nodes.
+    fn is_called_by(&self, actors: &Reach) -> bool {
+        let mut callers = self.cells.iter().flat_map(|cell| cell.mailbox.callers());
+        callers.any(|caller| caller.waiting_names().any(|name| actors.contains_name(&name)))
+    }
+
+    fn was_killed(&self) -> bool {
+        self.cells.first().is_some_and(|cell| cell.mailbox.was_killed())
+    }
+
+    /// Names the first of the children that have not ended in time.
+    fn warn_of_late(&self, children: &[Child<S>]) {
+        if now() < self.deadline {
+            return;
+        }
+        let mut late = children.iter().filter(|child| self.outlook(child, &mut Changes::default()) == Outlook::Ends);
+        let Some(first) = late.next() else { return };
+        let others = match late.count() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        tracing::warn!(
+            target: "distributed_actor",
+            "actor {} ends without its child {} (`{}`){others}, after waiting {:?} (see `Limits::hook_time_max`); let the \
+             child's methods return, and stop sending to itself, once `ctx.is_stopping()`; take its input with `ctx.attach`; \
+             or `ActorRef::kill` it under the parent's `#[on_stop(always)]`",
+            self.parent.id,
+            first.core.id,
+            first.type_name,
+            self.limit
+        );
     }
 }
 
-impl<S: ActorSystem> CellCore<S> {
-    /// Returns what the actor shares with its parent, if it is a child.
-    pub(crate) fn as_child(&self) -> Option<&AsChild> {
-        self.listeners.get()?.as_child.get().map(Box::as_ref)
+impl<S: ActorSystem> Drop for ParentsEnd<'_, S> {
+    fn drop(&mut self) {
+        self.parent.listeners().awaits_children.store(false, Relaxed);
     }
 }

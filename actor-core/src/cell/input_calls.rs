@@ -1,128 +1,124 @@
 //! Keeps the calls of an actor's own inputs (its streams, futures and timers) from keeping it alive.
 //!
-//! An actor without references ends when it becomes idle, because its activity holds the cell. Inputs that overlap would never
-//! let it become idle. So they pause if only their calls refer to the cell. They go on if the actor is still there afterwards.
+//! An actor without references ends when it becomes idle. Inputs that overlap would never let it become idle. So they pause
+//! until a mark has passed the mailbox. They go on if the actor has other work by then, or once it has a reference again.
 
 use std::{
     mem,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::Relaxed},
-    },
-    task::{Poll, Waker},
+    sync::{Arc, Mutex, MutexGuard, atomic::AtomicBool},
     time::Duration,
 };
 
-use actor_wire::{OnDrop, after, lock};
+use actor_wire::{Instant, OnDrop, after, lock, now};
+use tokio::sync::Notify;
 
 use super::{ActorCell, Job};
-use crate::{
-    ActorSystem, WeakAnyLocal,
-    call::{cancel::Latch, frame::MethodKind},
-    lifecycle::hooks::within_limit,
-};
+use crate::{ActorSystem, BoxFuture, lifecycle::hooks::within_limit};
 
-/// Time for an activity to let go of the cell, after its last job.
-const RELEASE_TIME: Duration = Duration::from_millis(1);
-/// How long the inputs of a reentrant actor pause at first.
+/// Limits the first pause of an actor whose calls run side by side. One of them may wait for a paused input, which the runtime
+/// cannot know.
 const FIRST_PAUSE_MAX: Duration = Duration::from_secs(2);
-/// Time between checks whether the calls of inputs still interleave.
-const PENDING_POLL: Duration = Duration::from_millis(10);
 
 /// What a cell knows of the calls of its inputs.
 #[derive(Default)]
 pub(crate) struct InputCalls {
     /// `true` if an input of the present state has made a call.
     pub(crate) has_any: AtomicBool,
-    /// The calls that wait for something. Each has a reference to the cell.
-    pub(super) pending: AtomicUsize,
-    /// How often a pause has been given up. Each time, the next one may last twice as long.
-    given_up: AtomicU32,
-    pauses: Mutex<InputPauses>,
+    state: Mutex<PauseState>,
+    resumed: Arc<Notify>,
 }
 
 #[derive(Default)]
-struct InputPauses {
-    /// How many pauses have begun and not ended. They may overlap.
-    active: usize,
-    /// The inputs that wait for the end of the last one.
-    waiting: Vec<Waker>,
+struct PauseState {
+    is_paused: bool,
+    /// Set if the pause has a limit.
+    until: Option<Instant>,
+    /// The marks that have not passed yet. The last one decides how the pause goes on.
+    marks: usize,
+    /// `true` if the last mark has left the actor without work, so that it is about to end.
+    is_idle: bool,
+    /// How many pauses have reached their limit. Each doubles the next limit, so that calls of any length can end.
+    given_up: u32,
 }
 
 impl InputCalls {
-    /// Waits until the inputs do not pause.
-    pub(crate) fn poll_resumed(&self, waker: &Waker) -> Poll<()> {
-        let mut pauses = lock(&self.pauses);
-        if pauses.active == 0 {
-            return Poll::Ready(());
+    /// Returns a wait for the end of the pause, if the inputs pause. Ask again after that wait.
+    pub(crate) fn pause<S: ActorSystem>(&self, system: &S) -> Option<BoxFuture<'static, ()>> {
+        let mut state = lock(&self.state);
+        if !state.is_paused {
+            return None;
         }
-        pauses.waiting.push(waker.clone());
-        Poll::Pending
+        let resumed = self.resumed.clone().notified_owned();
+        let Some(until) = state.until else { return Some(Box::pin(resumed)) };
+        let left = until.saturating_duration_since(now());
+        if left.is_zero() {
+            state.given_up += 1;
+            self.resume(state);
+            return None;
+        }
+        let system = system.clone();
+        Some(Box::pin(async move {
+            within_limit(&system, left, resumed).await;
+        }))
     }
 
-    /// Waits for `ended`, but only for a limited time: a pending call may itself be waiting for a paused input.
-    async fn or_give_up<S: ActorSystem>(&self, system: &S, ended: impl Future<Output = ()>) {
-        let given_up = self.given_up.load(Relaxed);
-        let limit = FIRST_PAUSE_MAX.saturating_mul(2_u32.saturating_pow(given_up));
-        if within_limit(system, limit, ended).await.is_none() {
-            self.given_up.fetch_max(given_up + 1, Relaxed);
+    /// Ends the pause of an actor that has got a reference just before its end.
+    #[cold]
+    pub(super) fn actor_is_referenced(&self) {
+        let state = lock(&self.state);
+        if state.is_idle {
+            self.resume(state);
         }
     }
 
-    /// Ends one pause, and wakes the inputs if it was the last.
-    fn end_pause(&self) {
-        let mut pauses = lock(&self.pauses);
-        pauses.active -= 1;
-        let waiting = if pauses.active == 0 { mem::take(&mut pauses.waiting) } else { Vec::new() };
-        drop(pauses);
-        for waker in waiting {
-            waker.wake();
+    fn mark_has_passed<S: ActorSystem>(&self, cell: &ActorCell<S>) {
+        let mut state = lock(&self.state);
+        state.marks -= 1;
+        if state.marks > 0 {
+            return;
         }
+        // The references come first, because a sender queues its message before it drops its reference.
+        if !is_left_to_inputs(cell) || !cell.mailbox.is_empty() || !cell.busy_parts().is_empty() {
+            return self.resume(state);
+        }
+        // The end of a pending call sets another mark.
+        state.is_idle = !cell.mailbox.has_pending(|_| true);
+    }
+
+    fn resume(&self, mut state: MutexGuard<'_, PauseState>) {
+        state.is_paused = false;
+        state.is_idle = false;
+        drop(state);
+        self.resumed.notify_waiters();
     }
 }
 
-/// If the actor has no references, pauses its inputs until the jobs that are queued now have run. Called by its
-/// activity, when the call of an input ends, or in a cloned server before it begins.
+/// Pauses the inputs if the actor has no references. Its activity calls this when the call of an input ends, or in a cloned
+/// server before it begins.
 #[cold]
-pub(crate) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: MethodKind) {
-    // The activity has one reference, and `Interleaving` another one.
-    let calls = cell.input_calls();
-    let of_activity = 1 + usize::from(kind == MethodKind::Shared);
-    // If there are more references than those and the pending calls of inputs, the actor is still in use.
-    if cell.me.strong_count() != of_activity + calls.pending.load(Relaxed) {
+pub(crate) fn pause_if_unreferenced<S: ActorSystem>(cell: &ActorCell<S>) {
+    let mut state = lock(&cell.input_calls().state);
+    if !state.is_paused && !is_left_to_inputs(cell) {
         return;
     }
-    lock(&calls.pauses).active += 1;
-    let calls = calls.clone();
-    let system = cell.system.clone();
-    let is_reentrant = cell.actor_type.is_reentrant;
-    let passed = Arc::<Latch>::default();
-    let actor = cell.weak();
-    if !is_reentrant {
-        let passed = passed.clone();
-        cell.notify(Job::mark(OnDrop(move || passed.set())));
+    let was_paused = mem::replace(&mut state.is_paused, true);
+    if !was_paused && (cell.actor_type.is_reentrant || cell.belongs_to_pool()) {
+        let limit = FIRST_PAUSE_MAX.saturating_mul(2_u32.saturating_pow(state.given_up));
+        state.until = Some(after(limit));
     }
-    drop(cell.execute(Box::pin(async move {
-        if is_reentrant {
-            calls.or_give_up(&system, await_interleaving(&system, &calls, actor)).await;
-        } else if kind == MethodKind::Shared {
-            // The calls of a cloned server run side by side, too.
-            calls.or_give_up(&system, passed.wait()).await;
-        } else {
-            passed.wait().await;
+    state.marks += 1;
+    state.is_idle = false;
+    drop(state);
+    let weak = cell.me.clone();
+    let passed = OnDrop(move || {
+        if let Some(cell) = weak.upgrade() {
+            cell.input_calls().mark_has_passed(&cell);
         }
-        system.sleep_until(after(RELEASE_TIME)).await;
-        calls.end_pause();
-    })));
+    });
+    cell.notify(Job::mark_of_turn(cell, passed));
 }
 
-/// Waits until no call of an input is pending, and then for the actor's next turn. It checks at intervals, because a
-/// mark in the mailbox would hold up later calls of a reentrant actor.
-async fn await_interleaving<S: ActorSystem>(system: &S, calls: &InputCalls, actor: WeakAnyLocal<S>) {
-    while calls.pending.load(Relaxed) > 0 {
-        system.sleep_until(after(PENDING_POLL)).await;
-    }
-    if let Some(actor) = actor.upgrade() {
-        actor.next_turn().await;
-    }
+/// Returns `true` if the actor has no references, and no pending method that another caller has begun.
+fn is_left_to_inputs<S: ActorSystem>(cell: &ActorCell<S>) -> bool {
+    cell.is_unreferenced() && !cell.mailbox.has_pending(|run| !run.is_input)
 }

@@ -83,6 +83,10 @@ impl<S: ActorSystem> PendingSet<S> {
     /// Begins a job from the mailbox.
     fn begin(&mut self, cell: &ActorCell<S>, queued: Envelope<S>) {
         let Envelope::Job(mut queued) = queued else { return };
+        // A mark passes by being dropped.
+        if queued.head.method.is_none() {
+            return;
+        }
         let mut job = RunningJob::new(queued.head.method, queued.head.kind);
         let estimate = queued.head.method.map_or(Estimate::UNKNOWN, |method| cell.estimate(method));
         let _method = cell.prepare_thread(queued.head.method, estimate);
@@ -165,15 +169,13 @@ pub(super) fn interleave<S: ActorSystem>(
     if let Some(concurrency) = cell.concurrency() {
         cell.mailbox.limit_shared(concurrency);
     }
-    // Cloned before the job begins, because `pause_if_abandoned` expects this reference in its count.
-    let cell = cell.clone();
-    set.begin(&cell, job);
+    set.begin(cell, job);
     if set.is_over() {
         return Ok(set.finish(state));
     }
     cell.mailbox.leave_pending(Box::new(set));
     let has_to_yield = cell.belongs_to_pool();
-    Err(Rest::Method(Box::pin(Interleaving { cell, state: Some(state), jobs_max, has_to_yield })))
+    Err(Rest::Method(Box::pin(Interleaving { cell: cell.clone(), state: Some(state), jobs_max, has_to_yield })))
 }
 
 /// The activity of an actor whose methods interleave. If it is dropped early, their callers learn that the actor was stopped.

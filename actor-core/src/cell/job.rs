@@ -120,6 +120,11 @@ impl<S: ActorSystem> Envelope<S> {
         job.head.call.as_deref()
     }
 
+    pub(crate) fn replies_to(&self, receiver: &dyn ReplyReceiver) -> bool {
+        let answer = self.call().and_then(|call| call.answer.as_deref());
+        answer.is_some_and(|answer| std::ptr::addr_eq(answer, receiver))
+    }
+
     /// Takes the receiver of the result, if there is one.
     pub(super) fn take_answer(&mut self) -> Option<Arc<dyn ReplyReceiver>> {
         match self {
@@ -317,6 +322,16 @@ impl<S: ActorSystem> Job<S> {
     /// Creates a job that only marks a place in the mailbox. `held` is dropped when no job is left before it.
     pub(crate) fn mark(held: impl Send + Sync + 'static) -> Box<Self> {
         Self::new(JobHead::of_work(MethodKind::Sync, Arc::new(MailboxMark(held))), ()).meant_as(Purpose::Mark)
+    }
+
+    /// Creates a [mark](Self::mark) that passes when a further call of `cell` would begin. So it does not wait for the methods
+    /// that interleave, and holds up no later ones.
+    pub(crate) fn mark_of_turn(cell: &ActorCell<S>, held: impl Send + Sync + 'static) -> Box<Self> {
+        let mut mark = Self::mark(held);
+        if cell.actor_type.is_reentrant {
+            mark.head.kind = MethodKind::Shared;
+        }
+        mark
     }
 
     /// Creates a job that runs an asynchronous closure. Failures go to `answer`.

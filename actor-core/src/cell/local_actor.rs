@@ -2,9 +2,16 @@
 
 use std::{fmt, sync::Arc};
 
+use super::{ActorCell, Counted};
 use crate::{AnyLocal, Callable, Local, WeakAnyLocal, WeakLocal};
 
 impl<A: ?Sized + Callable> Local<A> {
+    /// Creates a reference to a cell whose actor has the type `A`.
+    #[inline(always)]
+    pub(crate) fn of_cell(cell: Arc<ActorCell<A::System>>) -> Self {
+        Self(Counted::new(cell), None)
+    }
+
     /// Returns a reference that does not keep the actor alive.
     #[must_use]
     pub fn downgrade(&self) -> WeakLocal<A> {
@@ -34,7 +41,7 @@ impl<A: ?Sized + Callable> WeakLocal<A> {
     /// Returns the actor, unless it is gone.
     #[must_use]
     pub fn upgrade(&self) -> Option<Local<A>> {
-        self.0.upgrade().map(|cell| Local(cell, self.1))
+        self.0.upgrade().map(|cell| Local(Counted::new(cell), self.1))
     }
 
     /// Returns a weak reference without the actor's type, or `None` if the actor is gone.

@@ -14,7 +14,8 @@ mod admission;
 pub(crate) mod any_local;
 mod begin;
 pub(crate) mod caller_polled;
-pub(crate) mod children;
+mod children;
+mod counted;
 pub(crate) mod delegating;
 mod end_errors;
 pub(crate) mod execute;
@@ -26,10 +27,12 @@ pub(crate) mod local_actor;
 #[cfg(all(test, loom))]
 mod loom_tests;
 pub(crate) mod mailbox;
+pub(crate) mod named;
 pub(crate) mod overload;
 mod panics;
 mod pending_job;
 pub(crate) mod ready;
+pub(crate) mod references;
 mod remains;
 pub(crate) mod running_job;
 mod scheduling;
@@ -41,4 +44,4 @@ mod typed_actor;
 mod work;
 
 pub use self::work::Downcast;
-pub(crate) use self::{actor_cell::*, admission::*, job::*, remains::Remains, state::*, work::*};
+pub(crate) use self::{actor_cell::*, admission::*, counted::Counted, job::*, remains::Remains, state::*, work::*};

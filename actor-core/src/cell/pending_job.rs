@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
+    sync::{Arc, Mutex},
     task::{Context as TaskContext, Poll, Waker},
 };
 
@@ -32,9 +32,6 @@ pub(super) struct PendingJob<S: ActorSystem> {
 impl<S: ActorSystem> PendingJob<S> {
     #[inline]
     pub(super) fn new(cell: Arc<ActorCell<S>>, job: RunningJob, future: Delivering<S>) -> Self {
-        if job.frame.is_input {
-            cell.input_calls().pending.fetch_add(1, Relaxed);
-        }
         let measured = match job.frame.method {
             Some(_) => job.measured_for_estimate(),
             // A hook has no estimate, and so never proves short.
@@ -65,6 +62,7 @@ impl<S: ActorSystem> PendingJob<S> {
             Some(measured) => self.poll_measured(measured, cx),
             None => self.poll_method(cx),
         };
+        self.cell.end_poll();
         if polled.is_pending() {
             self.job.takes_long(&self.cell);
         }
@@ -108,9 +106,6 @@ impl<S: ActorSystem> PendingJob<S> {
 impl<S: ActorSystem> Drop for PendingJob<S> {
     fn drop(&mut self) {
         self.abandon();
-        if self.job.frame.is_input {
-            self.cell.input_calls().pending.fetch_sub(1, Relaxed);
-        }
     }
 }
 

@@ -20,7 +20,7 @@ use super::{
     children::{Child, await_children},
 };
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture,
+    ActorSystem, BoxFuture,
     call::cancel::Latch,
     lifecycle::hooks::within_limit,
     scheduler::abandon::DropInLoop,
@@ -55,10 +55,10 @@ impl Remains {
     }
 
     /// Returns the children that still have a cell.
-    pub(super) fn children<S: ActorSystem>(&self) -> Vec<AnyLocal<S>> {
+    pub(super) fn children<S: ActorSystem>(&self) -> Vec<Arc<ActorCell<S>>> {
         let Self::OfContext(remains) = self else { return Vec::new() };
         let Some(remains) = remains.downcast_ref::<OfContext<S>>() else { no_state() };
-        remains.children.iter().filter_map(|child| child.actor.upgrade()).collect()
+        remains.children.iter().filter_map(|child| child.cell.upgrade()).collect()
     }
 
     /// Calls `announce` when nothing remains, or when there is no runtime to wait on. `cell` is set unless the actor has lost
@@ -73,9 +73,7 @@ impl Remains {
             Self::Nothing => return announce(),
             Self::OfContext(remains) => {
                 let Ok(remains) = remains.downcast::<OfContext<S>>() else { no_state() };
-                // Create the listeners before `actor` is cloned, so that the clone shares them.
-                actor.listeners();
-                Box::pin(remains.gone(actor.clone(), cell.map(ActorCell::arc)))
+                Box::pin(remains.gone(actor.shared_core(), cell.map(ActorCell::arc)))
             }
             Self::Workers(ended) => ended,
         };

@@ -12,7 +12,7 @@ use std::{
 use actor_wire::{Instant, now};
 use tracing::Span;
 
-use super::{ActorCell, JobEnd, JobHead, input_calls::pause_if_abandoned, mailbox::LongRun, overload::is_late};
+use super::{ActorCell, JobEnd, JobHead, input_calls::pause_if_unreferenced, mailbox::LongRun, overload::is_late};
 use crate::{
     ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError,
     call::{
@@ -239,7 +239,7 @@ impl RunningJob {
         cell: &ActorCell<S>,
         run: impl FnOnce() -> Option<P>,
     ) -> Result<Option<P>, PanicText> {
-        if self.record.is_some() {
+        let ran = if self.record.is_some() {
             // `run_recorded` takes a `dyn FnMut`, so that it is not compiled for each closure. The `Option`s adapt
             // `run` to that.
             let mut run = Some(run);
@@ -252,7 +252,9 @@ impl RunningJob {
         } else {
             let _running = note_running(&cell.system, self.frame.method);
             self.frame.catch(Some(cell), run)
-        }
+        };
+        cell.end_poll();
+        ran
     }
 
     /// Runs the first poll of a job that has a record: in its spans, and timed if it is measured.
@@ -298,7 +300,7 @@ impl RunningJob {
             self.took(cell);
         }
         if self.frame.is_input {
-            pause_if_abandoned(cell, self.frame.kind);
+            pause_if_unreferenced(cell);
         }
     }
 
@@ -423,7 +425,9 @@ impl RunningJob {
         poll: &mut dyn FnMut() -> Poll<()>,
     ) -> Result<Poll<()>, PanicText> {
         ErrorType::set_latest(None);
-        self.surround(&cell.system, Some(cell), poll)
+        let polled = self.surround(&cell.system, Some(cell), poll);
+        cell.end_poll();
+        polled
     }
 
     /// Notes that the method waits, and that its caller polls it.
@@ -452,7 +456,12 @@ impl RunningJob {
             return;
         }
         let since = self.waits(&cell.system, self.began);
-        let run = LongRun { method: self.frame.method, since: Some(since), parent: self.frame.parent().cloned() };
+        let run = LongRun {
+            method: self.frame.method,
+            since: Some(since),
+            parent: self.frame.parent().cloned(),
+            is_input: self.frame.is_input,
+        };
         self.record.get_or_insert_default().long = Some(cell.mailbox.begin_long(run));
     }
 

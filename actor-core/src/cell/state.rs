@@ -14,6 +14,7 @@ use actor_wire::{Instant, drop_safely};
 use super::{ActorCell, Envelope, Job, Remains, access::Held, mailbox::PackedMessages, nothing, spare};
 use crate::{
     ActorSystem, BoxFuture, CallScope, Ending, ExitReason, MethodInfo, Presence, Terminated,
+    call::waits::Waits,
     system::{AnyEntry, SharedContext, any_result::BegunMethod},
 };
 
@@ -130,6 +131,11 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     /// Returns `true` if the actor waits for its next state.
     fn is_vacant(&self) -> bool {
         false
+    }
+
+    /// Returns the waits of the supervisor that has to give the actor its next state, while it has none.
+    fn restarter(&self) -> Option<Arc<Waits>> {
+        None
     }
 
     /// Returns `true` if the cell only runs calls for another one, whose id it shares. Its end is not that of an actor.

@@ -1,14 +1,14 @@
-//! Synchronization types for the mailbox and for reply cells. They are loom's when loom explores their races.
+//! Synchronization types for the mailbox, the count of references and reply cells. They are loom's when loom explores their races.
 
 #[cfg(loom)]
 pub(crate) use loom::sync::{
     Mutex, MutexGuard,
-    atomic::{AtomicBool, Ordering},
+    atomic::{AtomicBool, AtomicU64, Ordering},
 };
 #[cfg(not(loom))]
 pub(crate) use std::sync::{
     Mutex, MutexGuard,
-    atomic::{AtomicBool, Ordering},
+    atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
 #[cfg(not(loom))]

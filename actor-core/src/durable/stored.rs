@@ -58,7 +58,7 @@ pub fn spawn_stored<A: DistributedActor>(system: &A::System, id: IdOf<A>, storag
     let core = CellCore::new(id, system.unguarded());
     let options = SpawnOptions::<A>::new().into();
     let cell = ActorCell::spawn(core, TypedActor::<A>::TYPE, options, Some(Arc::new(stored)), &mut |_| None);
-    let local: Local<A> = Local(cell, None);
+    let local: Local<A> = Local::of_cell(cell);
     local.0.system.actor_ready::<A>(&local.0.id, local.downgrade());
     local
 }
@@ -340,7 +340,7 @@ struct Loading<A: DistributedActor> {
 async fn load<A: DistributedActor>(mut loading: Loading<A>) {
     let cell = loading.cell.clone();
     let Some(stored) = Stored::<A>::of(&cell) else { return };
-    let loaded = stored.storage.load(Local(cell.clone(), None)).await;
+    let loaded = stored.storage.load(Local::of_cell(cell.clone())).await;
     loading.has_state = Some(loaded.is_ok());
     match loaded {
         Ok(actor) => {

@@ -12,7 +12,7 @@ use crate::{
     ActorRef, ActorSystem, AnyLocal, CallScope, Callable, Context, Exit, ExitReason, IdOf, Local, MethodInfo, NodeId,
     Peer, Target, Termination, WeakLocal,
     call::enqueue::Stop,
-    cell::{ActorCell, CellCore},
+    cell::{ActorCell, CellCore, Counted, references::Fate},
     push_and_tidy,
     scheduler::cohort::Cohort,
     system::SharedContext,
@@ -62,8 +62,8 @@ impl<A: ?Sized + Callable> Context<A> {
     /// stop.
     pub(crate) fn end(&self, reason: ExitReason) {
         self.shared().note_exit(reason);
-        if let Some(me) = self.me.upgrade() {
-            me.0.stop_itself(Stop::AfterCurrent);
+        if let Some(me) = self.me.0.upgrade() {
+            me.stop_itself(Stop::AfterCurrent);
         }
     }
 
@@ -90,8 +90,8 @@ impl<A: ?Sized + Callable> Context<A> {
     /// [`downgrade`](ActorRef::downgrade)d reference there.
     #[inline]
     pub fn actor_ref(&self) -> ActorRef<A> {
-        match self.me.upgrade() {
-            Some(me) if !self.can_move => ActorRef::from_target(Target::resident(me)),
+        match self.me.0.upgrade() {
+            Some(me) if !self.can_move => ActorRef::from_target(Target::resident(Local(Counted::own(me), self.me.1))),
             me => *self.ref_of_moving(me),
         }
     }
@@ -99,9 +99,9 @@ impl<A: ?Sized + Callable> Context<A> {
     /// Returns a reference to an actor that may be on another node. Boxed, because the common case is faster if nothing
     /// else writes to its result.
     #[cold]
-    fn ref_of_moving(&self, me: Option<Local<A>>) -> Box<ActorRef<A>> {
+    fn ref_of_moving(&self, me: Option<Arc<ActorCell<A::System>>>) -> Box<ActorRef<A>> {
         Box::new(match me {
-            Some(me) => ActorRef::of_local(me),
+            Some(me) => ActorRef::of_local(Local(Counted::new(me), self.me.1)),
             None => ActorRef::of_remote(self.id.clone(), self.system.clone()),
         })
     }
@@ -146,7 +146,7 @@ impl<A: ?Sized + Callable> Context<A> {
     ///
     #[doc = include_str!("../examples/caller.md")]
     pub fn caller(&self) -> Option<Caller> {
-        let parent = self.scope.as_ref()?.parent().filter(|parent| parent.depth() > 0)?;
+        let parent = self.scope.as_ref()?.parent().filter(|parent| parent.is_call())?;
         Some(Caller { scope: parent.clone() })
     }
 
@@ -168,8 +168,8 @@ impl<A: ?Sized + Callable> Context<A> {
     ///
     #[doc = include_str!("../examples/stop_itself.md")]
     pub fn stop(&self) {
-        if let Some(me) = self.me.upgrade() {
-            me.0.stop();
+        if let Some(me) = self.me.0.upgrade() {
+            me.stop();
         } else if self.is_detached {
             self.shared().note_exit(ExitReason::new(Exit::Stopped, "it was stopped"));
         }
@@ -185,9 +185,9 @@ impl<A: ?Sized + Callable> Context<A> {
         if self.is_detached {
             return self.exit_reason().is_some();
         }
-        let Some(me) = self.me.upgrade() else { return true };
-        let is_abandoned = me.0.as_child().is_some_and(|child| child.is_abandoned());
-        me.0.is_leaving() || me.0.mailbox.is_stopping() || is_abandoned
+        let Some(me) = self.me.0.upgrade() else { return true };
+        let is_abandoned = me.references.fate() == Fate::Abandoned;
+        me.is_leaving() || me.mailbox.is_stopping() || is_abandoned
     }
 
     /// Sets whether a supervisor restarts this actor when it has ended, however it ends.
@@ -267,8 +267,6 @@ impl<S: ActorSystem> CellCore<S> {
 impl<S: ActorSystem> SharedContext<S> {
     /// Keeps a child actor alive for as long as this one lives. Returns `true` if there is no other child.
     pub(super) fn keep_child(&self, child: AnyLocal<S>) -> bool {
-        // Marks the actor as a child.
-        child.0.listeners().as_child();
         let mut children = lock(&self.children);
         push_and_tidy(&mut children, child, |child| !child.0.is_over());
         children.len() == 1

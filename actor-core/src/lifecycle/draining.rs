@@ -10,7 +10,7 @@ use actor_wire::{OnDrop, after, lock, now};
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal,
-    call::{blocked::may_block_child, cancel::Latch, reference::stop_remote},
+    call::{cancel::Latch, reference::stop_remote, waiting::await_request},
     cell::Job,
     system::abilities,
     yield_now,
@@ -24,8 +24,6 @@ const QUICK_PASSES_MAX: u32 = 4096;
 const QUICK_TIME: Duration = Duration::from_secs(1);
 /// The passes of each later wait, if the first one has given up.
 const LATER_PASSES_MAX: u32 = 3;
-/// Pause between checks whether an actor has begun all that it has accepted.
-const TURN_POLL: Duration = Duration::from_millis(5);
 /// Pause between checks whether a system still has ready work.
 const IDLE_POLL: Duration = Duration::from_millis(1);
 
@@ -71,7 +69,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         }
         let me = self.downgrade();
         self.mark(move || {
-            if let Some(me) = me.upgrade() {
+            if let Some(me) = me.0.upgrade() {
                 me.stop();
             }
         });
@@ -85,21 +83,18 @@ impl<S: ActorSystem> AnyLocal<S> {
             let passed = Arc::<Latch>::default();
             let reached = passed.clone();
             self.mark(move || reached.set());
-            may_block_child(passed.wait()).await;
+            await_request(self.0.waits(), passed.wait()).await;
         }
     }
 
     /// Waits until a call that is made now would begin, so that another actor can take it without overtaking earlier ones.
     #[doc(hidden)]
     pub async fn next_turn(self) {
-        if self.0.actor_type.is_reentrant {
-            // A mark would wait for the methods that interleave, and hold up later ones.
-            while self.has_work() && !self.0.mailbox.only_interleaves() {
-                self.0.system.sleep_until(after(TURN_POLL)).await;
-            }
-        } else if self.0.owner().is_none_or(|owner| owner.keeps_order())
-            && let Some(passed) = self.passed()
-        {
+        let keeps_order = self.0.owner().is_none_or(|owner| owner.keeps_order());
+        if keeps_order && self.has_work() {
+            let passed = Arc::<Latch>::default();
+            let reached = passed.clone();
+            self.0.notify(Job::mark_of_turn(&self.0, OnDrop(move || reached.set())));
             passed.wait().await;
         }
     }
@@ -107,9 +102,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// Waits until the last call that the actor has accepted is running. Never completes if that call ends at once.
     #[doc(hidden)]
     pub async fn last_call_begun(self) {
-        while !self.0.mailbox.has_begun_all() {
-            self.0.system.sleep_until(after(TURN_POLL)).await;
-        }
+        self.0.mailbox.all_begun().await;
     }
 
     /// Returns a latch that is set when the calls and messages that the actor has accepted so far have run, or `None` if

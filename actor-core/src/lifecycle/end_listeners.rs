@@ -13,8 +13,8 @@ use tokio::sync::SetOnce;
 use super::link::{ActorEnd, LinkKind};
 use crate::{
     ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
-    call::cancel::CancelOnDrop,
-    cell::{caller_polled::CallerSlot, children::AsChild, input_calls::InputCalls, overload::Overload},
+    call::{cancel::CancelOnDrop, waits::Waits},
+    cell::{caller_polled::CallerSlot, input_calls::InputCalls, overload::Overload},
     scheduler::delegations::Delegations,
     system::SharedContext,
 };
@@ -27,10 +27,10 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) start_failure: OnceLock<SystemError>,
     /// How the actor has ended, if it has failed after its start.
     pub(crate) abnormal_exit: OnceLock<Exit>,
-    pub(crate) input_calls: OnceLock<Arc<InputCalls>>,
+    pub(crate) input_calls: OnceLock<Box<InputCalls>>,
     /// Created when the first caller polls a method that waits. In the cell, it would make every actor larger.
     pub(crate) caller_slot: OnceLock<Arc<CallerSlot<S>>>,
-    pub(crate) as_child: OnceLock<Box<AsChild>>,
+    pub(crate) waits: OnceLock<Arc<Waits>>,
     /// `true` while only its children keep the actor's end from being announced.
     pub(crate) awaits_children: AtomicBool,
     /// Set by a [`shutdown`](crate::shutdown). Its system may share its settings with others, so it marks each actor.
@@ -115,9 +115,8 @@ impl<S: ActorSystem> EndListeners<S> {
         lock(&self.link_state)
     }
 
-    /// Makes the actor a child, and returns what it shares with its parent.
-    pub(crate) fn as_child(&self) -> &AsChild {
-        self.as_child.get_or_init(Box::default)
+    pub(crate) fn waits(&self) -> Arc<Waits> {
+        self.waits.get_or_init(Arc::default).clone()
     }
 
     /// Removes and returns the links of a state that has ended. `for_ever` is set if it was the last one.
@@ -248,7 +247,7 @@ impl<S: ActorSystem> Default for EndListeners<S> {
             abnormal_exit: OnceLock::new(),
             input_calls: OnceLock::new(),
             caller_slot: OnceLock::new(),
-            as_child: OnceLock::new(),
+            waits: OnceLock::new(),
             awaits_children: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
             overload: OnceLock::new(),

@@ -16,14 +16,14 @@ use actor_wire::{OnDrop, after, drop_safely, now_or_never};
 use super::{context::panicked_in, tasks::contained};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason,
-    Terminated, WeakLocal,
+    Terminated,
     call::{
         deadline::Expiry,
         enqueue::Stop,
         frame::{MethodFrame, within},
     },
     catch_panic,
-    cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
+    cell::{ActorCell, ActorType, CellState, Job, access::TypedActor, named::WeakNamed},
     scheduler::next_task::begin_long_method,
     system::abilities,
 };
@@ -125,62 +125,79 @@ pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Cont
 /// Records whether the start hook is running. A restarted actor's joins during that hook take over those of its earlier
 /// states: see `StartJoins`.
 fn set_starting<A: Callable>(context: &Context<A>, is_starting: bool) {
-    if let Some(me) = context.me.upgrade() {
-        me.0.set_starting(is_starting);
+    if let Some(me) = context.me.0.upgrade() {
+        me.set_starting(is_starting);
     }
 }
 
 /// Keeps the reason in the cell, so that callers learn why the actor could not start, unless it may be restarted.
 fn note_start_failure<A: Callable>(context: &Context<A>, reason: &ExitReason) {
-    if let Some(me) = context.me.upgrade() {
-        me.0.note_start_failure(reason);
+    if let Some(me) = context.me.0.upgrade() {
+        me.note_start_failure(reason);
     }
 }
 
-/// Runs the stop hook until `given_up` returns `true`. An actor that could not start skips the hook, unless its
-/// type has `stops_always`.
-pub(crate) async fn stop<S: ActorSystem>(
-    actor: &CellCore<S>,
-    actor_type: &ActorType<S>,
-    state: &mut CellState<S>,
-    given_up: &(dyn Fn(&Waker) -> bool + Sync),
-) {
-    let reason = state.exit_reason().unwrap_or_else(|| ExitReason::new(Exit::Stopped, "it was stopped"));
-    // A hook under `#[on_stop(always)]` gets its first poll even if the actor was killed.
-    let mut has_to_begin = actor_type.stops_always;
-    if has_to_begin {
-        // Mark the hook as run. Otherwise `finish` would run it again, through `stop_anyway`.
-        state.shared().stop_hook.get_or_init(|| ());
+/// What a stop hook needs of its actor, whose cell may be gone when it runs.
+pub(crate) struct StopHookRun<S: ActorSystem> {
+    actor: Arc<WeakNamed<S>>,
+    actor_type: &'static ActorType<S>,
+    is_child: bool,
+}
+
+impl<S: ActorSystem> StopHookRun<S> {
+    pub(crate) fn of(cell: &ActorCell<S>) -> Self {
+        Self { actor: Arc::new(WeakNamed::of(cell)), actor_type: cell.actor_type, is_child: cell.references.is_child() }
     }
-    let Some(on_stop) = actor_type.on_stop else { return };
-    if !has_to_begin && reason.exit() == Exit::StartFailed {
-        return;
-    }
-    let mut hook = on_stop(&mut *state.actor, &reason);
-    // The hook's scope lets a parent that waits for this actor see what blocks the hook. The listeners are created
-    // first, so that the clone in that scope shares them.
-    actor.listeners();
-    let mut frame = MethodFrame::from(Some(CallScope::of_stop_hook(Arc::new(actor.clone()))));
-    let guarded = poll_fn(|cx| {
-        let is_given_up = given_up(cx.waker());
-        // The panic hook has reported a panic; the actor ends all the same.
-        let mut polled = Poll::Ready(());
-        if mem::take(&mut has_to_begin) || !is_given_up {
-            let _hook = begin_long_method();
-            drop(within(&mut frame, || catch_panic(|| polled = hook.as_mut().poll(cx))));
+
+    /// Runs the hook until `given_up` returns `true`. An actor that could not start skips the hook, unless its type has
+    /// `stops_always`.
+    pub(crate) async fn run(self, state: &mut CellState<S>, given_up: &(dyn Fn(&Waker) -> bool + Sync)) {
+        let actor = &self.actor.core;
+        let actor_type = self.actor_type;
+        let reason = state.exit_reason().unwrap_or_else(|| ExitReason::new(Exit::Stopped, "it was stopped"));
+        // A hook under `#[on_stop(always)]` gets its first poll even if the actor was killed.
+        let mut has_to_begin = actor_type.stops_always;
+        if has_to_begin {
+            // Mark the hook as run. Otherwise `finish` would run it again, through `stop_anyway`.
+            state.shared().stop_hook.get_or_init(|| ());
         }
-        if is_given_up { Poll::Ready(()) } else { polled }
-    });
-    let limit = actor.system.settings().hook_time_max;
-    if within_limit(&actor.system, limit, guarded).await.is_none() {
-        tracing::warn!(
-            target: "distributed_actor",
-            "the method of actor {} under `#[on_stop]` was cut short after `hook_time_max` ({limit:?})",
-            actor.id
-        );
+        let Some(on_stop) = actor_type.on_stop else { return };
+        if !has_to_begin && reason.exit() == Exit::StartFailed {
+            return;
+        }
+        let mut hook = on_stop(&mut *state.actor, &reason);
+        let mut frame = MethodFrame::from(Some(self.scope()));
+        let guarded = poll_fn(|cx| {
+            let is_given_up = given_up(cx.waker());
+            // The panic hook has reported a panic; the actor ends all the same.
+            let mut polled = Poll::Ready(());
+            if mem::take(&mut has_to_begin) || !is_given_up {
+                let _hook = begin_long_method();
+                drop(within(&mut frame, || catch_panic(|| polled = hook.as_mut().poll(cx))));
+            }
+            if is_given_up { Poll::Ready(()) } else { polled }
+        });
+        let limit = actor.system.settings().hook_time_max;
+        if within_limit(&actor.system, limit, guarded).await.is_none() {
+            tracing::warn!(
+                target: "distributed_actor",
+                "the method of actor {} under `#[on_stop]` was cut short after `hook_time_max` ({limit:?})",
+                actor.id
+            );
+        }
+        // Dropping an unfinished hook may panic, too.
+        drop_safely(hook);
     }
-    // Dropping an unfinished hook may panic, too.
-    drop_safely(hook);
+
+    /// Returns the hook's scope, by which an end that waits for this actor sees what the hook waits for.
+    fn scope(&self) -> CallScope {
+        let actor = self.actor.clone();
+        if self.is_child {
+            CallScope::of_childs_stop_hook(actor.core.system.mint_call_id(), actor)
+        } else {
+            CallScope::of_stop_hook(actor)
+        }
+    }
 }
 
 /// Runs the method under `#[on_stop(always)]` of an actor that does not stop in order, and then ends the actor.
@@ -209,7 +226,7 @@ pub(crate) fn stop_anyway<S: ActorSystem>(cell: Arc<ActorCell<S>>, mut state: Bo
     let mut ending = FinishOnDrop(cell.clone(), Some(state), how);
     let mut stopping: BoxFuture<'static, ()> = Box::pin(async move {
         if let FinishOnDrop(cell, Some(state), _) = &mut ending {
-            stop(cell, cell.actor_type, state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
+            StopHookRun::of(cell).run(state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
         }
     });
     // A hook without an await needs no task, and so runs even while the runtime shuts down.
@@ -240,9 +257,9 @@ impl<A: DistributedActor> Context<A> {
             if abilities::is_unwatched(&how) {
                 return abilities::warn_of_unwatched("monitor", &id, &how);
             }
-            let Some(me) = WeakLocal::upgrade(&me) else { return };
-            let resumes = me.0.resumes_after_panic();
-            me.0.notify(unattended(move |actor: &mut A, context| {
+            let Some(me) = me.0.upgrade() else { return };
+            let resumes = me.resumes_after_panic();
+            me.notify(unattended(move |actor: &mut A, context| {
                 if state.has_ended() {
                     return Box::pin(async {});
                 }

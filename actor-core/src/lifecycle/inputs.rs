@@ -7,7 +7,7 @@ use std::{
     fmt,
     future::poll_fn,
     pin::pin,
-    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
+    sync::{Arc, Mutex, Weak, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll, ready},
 };
 
@@ -16,8 +16,8 @@ use futures_core::Stream;
 
 use super::{context::StateMark, tasks::contained};
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, BoxFuture, Call, Callable, CancelToken, Context, DistributedActor, Exit,
-    ExitReason, Local, Method, MethodInfo, Outcome, SystemError, WeakAnyLocal,
+    ActorRef, ActorSystem, BoxFuture, Call, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Local,
+    Method, MethodInfo, Outcome, SystemError,
     call::{
         CallOptions,
         cancel::Latch,
@@ -27,7 +27,7 @@ use crate::{
         result_to::Receiver,
     },
     call::{CallStage, begun_already},
-    cell::{CellCore, Job},
+    cell::{ActorCell, CellCore, Job},
     system::instance::info_of,
 };
 
@@ -98,7 +98,7 @@ impl<A: DistributedActor> Context<A> {
     /// Creates an input that is tied to the actor's present state, and does not keep the actor alive.
     pub(super) fn input(&self, repeats: bool) -> Arc<Input<A::System>> {
         let core = CellCore::new(self.id.clone(), self.system.clone());
-        let actor = WeakAnyLocal(self.me.0.clone());
+        let actor = self.me.0.clone();
         Arc::new(Input { core, actor, state: self.state_mark(), repeats })
     }
 }
@@ -150,7 +150,7 @@ type CallsAtEnd<S> = Vec<Box<dyn FnOnce(&Arc<Input<S>>) + Send>>;
 pub(super) struct Input<S: ActorSystem> {
     /// Reports dead letters, even when the cell is gone.
     pub(super) core: CellCore<S>,
-    actor: WeakAnyLocal<S>,
+    actor: Weak<ActorCell<S>>,
     state: StateMark<S>,
     /// `true` for a stream or a periodic timer. Those end at a shutdown, while a single item may still be needed.
     repeats: bool,
@@ -162,21 +162,25 @@ impl<S: ActorSystem> Input<S> {
         let this = self.clone();
         Box::pin(async move {
             if let (Err(text), Some(actor)) = (contained(task).await, this.living()) {
-                actor.0.stop_because(ExitReason::new(Exit::Failed, actor.0.describe_panic("one of its inputs", text)));
+                actor.stop_because(ExitReason::new(Exit::Failed, actor.describe_panic("one of its inputs", text)));
             }
         })
     }
 
     /// Waits for the next item of `source`. Returns `None` instead of polling it if the actor takes nothing new.
     pub(super) async fn take<T>(&self, mut source: impl FnMut(&mut TaskContext<'_>) -> Poll<T>) -> Option<T> {
+        let mut pause = None;
         poll_fn(|cx| {
-            let Some(AnyLocal(actor)) = self.wanted() else { return Poll::Ready(None) };
+            let Some(actor) = self.wanted() else { return Poll::Ready(None) };
             // During a shutdown, the source is polled only while a delegated reply may need its item.
             if actor.is_leaving() {
                 ready!(actor.delegations().poll_any(cx.waker()));
             }
-            // Inputs pause while only their own calls refer to the actor, so that it can become idle and end.
-            ready!(actor.input_calls().poll_resumed(cx.waker()));
+            // Inputs pause if the actor has no references, so that it can become idle and end.
+            while let Some(resumed) = pause.take().or_else(|| actor.input_calls().pause(&actor.system)) {
+                ready!(pause.insert(resumed).as_mut().poll(cx));
+                pause = None;
+            }
             drop(actor);
             source(cx).map(Some)
         })
@@ -184,14 +188,14 @@ impl<S: ActorSystem> Input<S> {
     }
 
     /// Returns the actor, if it takes a further item.
-    fn wanted(&self) -> Option<AnyLocal<S>> {
+    fn wanted(&self) -> Option<Arc<ActorCell<S>>> {
         let actor = self.living()?;
-        let is_over = self.repeats && actor.0.is_leaving();
-        if !is_over && actor.0.takes_input() { Some(actor) } else { None }
+        let is_over = self.repeats && actor.is_leaving();
+        if !is_over && actor.takes_input() { Some(actor) } else { None }
     }
 
     /// Returns the actor, unless this state has ended.
-    fn living(&self) -> Option<AnyLocal<S>> {
+    fn living(&self) -> Option<Arc<ActorCell<S>>> {
         let actor = self.actor.upgrade()?;
         if self.state.has_ended() { None } else { Some(actor) }
     }
@@ -203,7 +207,7 @@ impl<S: ActorSystem> Input<S> {
         call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A>,
     ) -> Option<Arc<Latch>> {
         self.queue(Some(info_of!(M, A)), |actor| {
-            let me = ActorRef::<A>::of_local(Local(actor.0.clone(), None));
+            let me = ActorRef::<A>::of_local(Local::of_cell(actor.clone()));
             let Call { target, args, options, stage: CallStage::New, .. } = call(&me) else {
                 self.core.dead_letter(Some(info_of!(M, A)), begun_already(info_of!(M, A)));
                 return None;
@@ -217,11 +221,13 @@ impl<S: ActorSystem> Input<S> {
     pub(super) fn queue(
         self: &Arc<Self>,
         method: Option<&'static MethodInfo>,
-        job: impl FnOnce(&AnyLocal<S>) -> Option<(Box<Job<S>>, CallOptions)>,
+        job: impl FnOnce(&Arc<ActorCell<S>>) -> Option<(Box<Job<S>>, CallOptions)>,
     ) -> Option<Arc<Latch>> {
         let actor = self.living()?;
         let has_ended = Arc::<Latch>::default();
+        let visit = actor.visit();
         let (job, options) = job(&actor)?;
+        drop(visit);
         let caller = InputCaller { input: self.clone(), has_ended: has_ended.clone(), method };
         caller.send(&actor, job, &options);
         Some(has_ended)
@@ -244,7 +250,7 @@ struct InputCaller<S: ActorSystem> {
 
 impl<S: ActorSystem> InputCaller<S> {
     /// Queues `job` with `self` as its caller, so that the input learns when the job has ended.
-    fn send(self, AnyLocal(actor): &AnyLocal<S>, mut job: Box<Job<S>>, options: &CallOptions) {
+    fn send(self, actor: &ActorCell<S>, mut job: Box<Job<S>>, options: &CallOptions) {
         let header = match options.open_one_way(&actor.system) {
             Ok(header) => header,
             Err(error) => return self.fail(error),

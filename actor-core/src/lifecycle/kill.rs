@@ -4,7 +4,7 @@ use std::future::pending;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, FailureOf, SystemError, Terminated,
-    call::{blocked::may_block_child, cancel::CancelOnDrop, enqueue::Stop},
+    call::{cancel::CancelOnDrop, enqueue::Stop, waiting::await_request},
     push_and_tidy,
 };
 
@@ -48,8 +48,9 @@ impl<S: ActorSystem> AnyLocal<S> {
     pub fn kill(&self) -> impl Future<Output = Result<(), SystemError>> + Send + use<S> {
         // Dropping the future cancels the token, so that `begin_kill` can remove it from the list of requests.
         let gone = self.begin_kill().map(CancelOnDrop);
+        let waits = self.0.waits();
         async move {
-            may_block_child(gone?.0.or_cancelled(pending::<()>())).await;
+            await_request(waits, gone?.0.or_cancelled(pending::<()>())).await;
             Ok(())
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
-use std::{fmt::Display, future::poll_fn, mem, sync::MutexGuard, task::Poll};
+use std::{fmt::Display, future::poll_fn, mem, sync::Arc, sync::MutexGuard, task::Poll};
 
 use actor_wire::{after, wake};
 
@@ -43,8 +43,8 @@ impl<A: ?Sized + Callable> Context<A> {
     /// If the other actor is on another node and calls `link` at the same time, the two may disagree on whether they
     /// are linked. The next `link` or `unlink` settles that.
     pub fn unlink<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) {
-        if let Some(me) = self.me.upgrade() {
-            me.0.remove_link(other.id());
+        if let Some(me) = self.me.0.upgrade() {
+            me.remove_link(other.id());
         }
     }
 
@@ -63,16 +63,16 @@ impl<A: ?Sized + Callable> Context<A> {
     /// Adds a link of this kind, or refuses one that cannot work: from a standalone actor to another node, or to an entity
     /// that runs elsewhere.
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
-        if let Some(me) = self.me.upgrade() {
+        if let Some(me) = self.me.0.upgrade() {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
             if local.is_none() && self.system.settings().is_standalone {
-                return me.0.refuse_link(other.id(), kind, beyond_process(other.id()));
+                return me.refuse_link(other.id(), kind, beyond_process(other.id()));
             }
             if local.is_none() && internals::is_entity(other.system(), other.id()) {
-                return me.0.refuse_link(other.id(), kind, entity_elsewhere(other.id()));
+                return me.refuse_link(other.id(), kind, entity_elsewhere(other.id()));
             }
-            let system = internals::only_way_to(other.system(), other.id()).unwrap_or(&me.0.system);
-            me.0.add_link(other.id().clone(), LinkedActor::new(local, system), kind);
+            let system = internals::only_way_to(other.system(), other.id()).unwrap_or(&me.system);
+            me.add_link(other.id().clone(), LinkedActor::new(local, system), kind);
         }
     }
 }
@@ -83,8 +83,8 @@ impl<A: DistributedActor + TerminationHandler> Context<A> {
     ///
     /// Best called where the actor starts.
     pub fn trap(&self) {
-        if let Some(me) = self.me.upgrade() {
-            me.0.listeners().link_state().links.traps = true;
+        if let Some(me) = self.me.0.upgrade() {
+            me.listeners().link_state().links.traps = true;
         }
     }
 }
@@ -118,8 +118,13 @@ impl<S: ActorSystem> CellCore<S> {
     }
 
     /// Notifies the linked actors among `children` ahead of the others, because the end waits for those that it stops.
-    pub(crate) fn tell_linked_children(&self, links: &mut LinkTable<S>, children: &[AnyLocal<S>], end: &ActorEnd) {
-        for AnyLocal(child) in children {
+    pub(crate) fn tell_linked_children(
+        &self,
+        links: &mut LinkTable<S>,
+        children: &[Arc<ActorCell<S>>],
+        end: &ActorEnd,
+    ) {
+        for child in children {
             if let Some(entry) = links.entries.remove(&child.id) {
                 self.signal(&child.id, &entry.peer, None, LinkSignal::Ended(end.reason.clone()));
             }
@@ -130,8 +135,8 @@ impl<S: ActorSystem> CellCore<S> {
     fn signal(&self, to: &S::ActorId, peer: &LinkedActor<S>, me: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
         match peer {
             LinkedActor::Here(local) => {
-                if let Some(local) = local.upgrade() {
-                    local.0.receive(self.id.clone(), me, signal);
+                if let Some(local) = local.0.upgrade() {
+                    local.receive(self.id.clone(), me, signal);
                 }
             }
             LinkedActor::Elsewhere(_, system) => system.remote_link(to, &self.id, signal),
@@ -236,10 +241,10 @@ impl<S: ActorSystem> ActorCell<S> {
                     return;
                 }
             }
-            if let Some(me) = me.upgrade()
+            if let Some(me) = me.0.upgrade()
                 && !token.is_cancelled()
             {
-                me.0.linked_has_ended(&id, &ActorEnd::of(how, None));
+                me.linked_has_ended(&id, &ActorEnd::of(how, None));
             }
         };
         drop(self.execute(Box::pin(watch)));
@@ -281,7 +286,7 @@ impl<S: ActorSystem> ActorCell<S> {
         for (id, client) in clients {
             match client {
                 LinkedActor::Here(local) => {
-                    if let Some(local) = local.upgrade() {
+                    if let Some(local) = local.0.upgrade() {
                         local.stop();
                     }
                 }

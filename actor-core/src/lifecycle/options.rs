@@ -198,6 +198,8 @@ pub(crate) struct CellOptions<S: ActorSystem> {
     pub(crate) is_local_only: bool,
     pub(crate) call_timeout: Option<Duration>,
     pub(crate) resumes_after_panic: bool,
+    /// `true` for an actor from `Context::spawn`.
+    pub(crate) is_child: bool,
     /// `true` if anything but the length of the mailbox is set. The cell then has to keep its options.
     pub(crate) are_rare: bool,
 }
@@ -211,6 +213,7 @@ impl<S: ActorSystem> CellOptions<S> {
             overflow: None,
             evicts: false,
             concurrency: None,
+            is_child: false,
             are_rare: false,
             dispatcher: None,
             is_local_only: false,
@@ -261,6 +264,7 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
             is_local_only,
             call_timeout,
             resumes_after_panic,
+            is_child: false,
             are_rare,
         }
     }

@@ -27,7 +27,7 @@ pub fn reserve<A: DistributedActor>(system: &A::System) -> (ActorRef<A>, Reserve
     let cell = ActorCell::spawn(core, TypedActor::<A>::TYPE, SpawnOptions::<A>::new().into(), None, &mut |_| None);
     let reservation = Reservation::of(&cell);
     system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
-    (ActorRef::of_local(Local(cell, None)), Reserved { reservation, actor: PhantomData })
+    (ActorRef::of_local(Local::of_cell(cell)), Reserved { reservation, actor: PhantomData })
 }
 
 /// The right to spawn an actor whose reference exists already: see `Node::reserve`.

@@ -2,7 +2,7 @@
 
 use std::{
     mem,
-    sync::Mutex,
+    sync::{Arc, Mutex},
     task::{Poll, Waker},
 };
 
@@ -10,7 +10,7 @@ use actor_wire::{lock, wake};
 
 use crate::{
     ActorSystem, Exit, ExitReason, Terminated,
-    call::enqueue::Stop,
+    call::{enqueue::Stop, waits::Waits},
     cell::{ActorCell, CellState, Remains, StateOwner},
 };
 
@@ -29,6 +29,7 @@ struct Vacancy {
     /// `true` if there will be no further state.
     over: bool,
     waiting: Option<Waker>,
+    supervisor: Option<Arc<Waits>>,
 }
 
 impl RestartState {
@@ -64,6 +65,10 @@ impl RestartState {
         if has_state { cell.stop_itself(Stop::Now) } else { cell.finish_vacant(how) }
     }
 
+    pub(super) fn set_supervisor(&self, supervisor: Arc<Waits>) {
+        lock(&self.vacancy).supervisor = Some(supervisor);
+    }
+
     /// Notes that the actor has a new state.
     pub(super) fn occupy(&self) {
         lock(&self.vacancy).vacant = None;
@@ -91,6 +96,11 @@ impl<S: ActorSystem> StateOwner<S> for RestartState {
 
     fn is_vacant(&self) -> bool {
         lock(&self.vacancy).vacant.is_some()
+    }
+
+    fn restarter(&self) -> Option<Arc<Waits>> {
+        let vacancy = lock(&self.vacancy);
+        if vacancy.vacant.is_some() { vacancy.supervisor.clone() } else { None }
     }
 
     fn drop_state(&self, state: Option<Box<CellState<S>>>) -> Remains {

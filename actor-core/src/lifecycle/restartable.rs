@@ -4,7 +4,7 @@ use std::{
     fmt,
     future::poll_fn,
     marker::PhantomData,
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::Arc,
     task::{Context as TaskContext, Poll},
 };
 
@@ -20,7 +20,7 @@ use super::{
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
     Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
-    call::{CallOptions, enqueue::Stop},
+    call::{CallOptions, enqueue::Stop, waits::Waits},
     cell::{ActorCell, CellCore, access::TypedActor},
     scheduler::dispatcher::Dispatcher,
 };
@@ -259,7 +259,7 @@ where
     /// Returns a reference to the actor.
     #[must_use]
     pub fn actor_ref(&self) -> ActorRef<A> {
-        ActorRef::of_local(Local(self.cell.clone(), None))
+        ActorRef::of_local(Local::of_cell(self.cell.clone()))
     }
 
     /// Makes calls fail while the actor is without a state.
@@ -287,14 +287,27 @@ where
     #[doc(hidden)]
     #[must_use]
     pub fn awaits_children(&self) -> bool {
-        self.cell.listeners.get().is_some_and(|listeners| listeners.awaits_children.load(Relaxed))
+        self.cell.awaits_children()
+    }
+
+    /// Returns what the actor waits for.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn waits(&self) -> Arc<Waits> {
+        self.cell.waits()
+    }
+
+    /// Notes for which supervisor calls wait while the actor is without a state.
+    #[doc(hidden)]
+    pub fn set_supervisor(&self, supervisor: Arc<Waits>) {
+        self.restart_state.set_supervisor(supervisor);
     }
 
     /// Returns `true` if a method is running, and waits for something. The method under `#[on_stop]` does not count.
     #[doc(hidden)]
     #[must_use]
     pub fn is_in_method(&self) -> bool {
-        self.cell.mailbox.running_methods().pending > 0
+        self.cell.mailbox.has_pending(|_| true)
     }
 
     /// Returns `true` if the state has panicked or is stopping, or if there is none.

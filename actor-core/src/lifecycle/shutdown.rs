@@ -125,7 +125,7 @@ impl<S: ActorSystem> ShutdownSteps<S> for PlainSystem<S> {
         let actors: Vec<_> = (self.actors)().iter().filter_map(WeakAnyLocal::upgrade).collect();
         for actor in &actors {
             actor.0.listeners().is_leaving.store(true, Relaxed);
-            for part in actor.busy_parts() {
+            for part in actor.0.busy_parts() {
                 part.listeners().is_leaving.store(true, Relaxed);
             }
         }
@@ -211,7 +211,7 @@ impl<S: ActorSystem> Shutdown<S> {
             pool.is_leaving.store(true, Relaxed);
         }
         for actor in &steps.actors() {
-            actor.wake_running();
+            actor.0.wake_running();
         }
         Self(Drain::new(system))
     }

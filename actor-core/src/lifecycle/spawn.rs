@@ -103,7 +103,7 @@ impl<A: DistributedActor> UnstartedActor<A> {
         #[allow(clippy::manual_map, reason = "`map` adds functions for each actor")]
         let start = if let Some(make_job) = make_job { Some(make_job()) } else { None };
         let cell = self.spawn_cell(actor, options, None, start);
-        ActorRef::from_target(Target::resident(Local(cell, None)))
+        ActorRef::from_target(Target::resident(Local::of_cell(cell)))
     }
 
     /// Spawns the actor and returns its cell. An `owner` can replace its state. `start` is its first job.
@@ -157,7 +157,7 @@ impl<A: ?Sized + Callable> Context<A> {
     ///
     #[doc = include_str!("../examples/child.md")]
     pub fn spawn<B: DistributedActor<System = A::System>>(&self, child: B) -> ActorRef<B> {
-        self.adopt(spawn(&self.system, child))
+        self.spawn_child(child, CellOptions::plain())
     }
 
     /// Spawns a [child actor](Self::spawn) with `options` in place of the system's defaults.
@@ -173,17 +173,22 @@ impl<A: ?Sized + Callable> Context<A> {
         options: SpawnOptions<B>,
     ) -> ActorRef<B> {
         options.assert_unsupervised();
-        self.adopt(spawn_with(&self.system, options, |_| child))
+        self.spawn_child(child, options.into())
     }
 
-    /// Makes a new actor a child of this one.
-    fn adopt<B: DistributedActor<System = A::System>>(&self, child: ActorRef<B>) -> ActorRef<B> {
+    fn spawn_child<B: DistributedActor<System = A::System>>(
+        &self,
+        child: B,
+        mut options: CellOptions<A::System>,
+    ) -> ActorRef<B> {
+        options.is_child = true;
+        let child = UnstartedActor::new(&self.system).spawn(child, options);
         // `keep_child` returns `true` for an only child. The cell then gets the list, so that a shutdown finds it.
         if let Some(local) = ActorRef::local(&child)
             && self.shared().keep_child(local.erase())
-            && let Some(me) = self.me.upgrade()
+            && let Some(me) = self.me.0.upgrade()
         {
-            me.0.show_children(self.shared());
+            me.show_children(self.shared());
         }
         child
     }

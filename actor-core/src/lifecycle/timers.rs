@@ -118,8 +118,8 @@ fn run_on_state<A: DistributedActor>(
     input: &Arc<Input<A::System>>,
     run: impl FnOnce(&mut A, &Context<A>) + Send + 'static,
 ) -> Option<Arc<Latch>> {
-    let job = |actor| Local::<A>(actor, None).job(run, Arc::new(OnFailure(drop)));
-    input.queue(None, |actor| Some((job(actor.0.clone()), CallOptions::default())))
+    let job = |actor| Local::<A>::of_cell(actor).job(run, Arc::new(OnFailure(drop)));
+    input.queue(None, |actor| Some((job(actor.clone()), CallOptions::default())))
 }
 
 /// Returns the first time after `at`, by whole periods, that has not passed yet.

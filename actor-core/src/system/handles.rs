@@ -9,7 +9,7 @@ use std::{
 
 use crate::{
     ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
-    cell::{ActorCell, ViewOf},
+    cell::{ActorCell, Counted, ViewOf},
     scheduler::{actor_runtime::ActorRuntime, cohort::Cohort},
 };
 
@@ -104,14 +104,14 @@ pub(crate) struct RemoteNotes {
 }
 
 /// A reference to an actor in this process. Keeps the actor alive.
-pub struct Local<A: ?Sized + Callable>(pub(crate) Arc<ActorCell<A::System>>, pub(crate) ViewOf<A>);
+pub struct Local<A: ?Sized + Callable>(pub(crate) Counted<A::System>, pub(crate) ViewOf<A>);
 
 /// A weak reference to an actor in this process. Does not keep the actor alive.
 pub struct WeakLocal<A: ?Sized + Callable>(pub(crate) Weak<ActorCell<A::System>>, pub(crate) ViewOf<A>);
 
 /// A reference to an actor of any type on this system. Keeps the actor alive.
 #[derive(Clone)]
-pub struct AnyLocal<S: ActorSystem>(pub(crate) Arc<ActorCell<S>>);
+pub struct AnyLocal<S: ActorSystem>(pub(crate) Counted<S>);
 
 /// A weak reference to an actor of any type on this system. Does not keep the actor alive.
 #[derive(Clone)]

@@ -3,10 +3,12 @@
 use std::{
     any::Any,
     collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
     task::Waker,
 };
 
 use actor_wire::Instant;
+use tokio::sync::SetOnce;
 
 use super::KEPT_LENGTH_MAX;
 use crate::{CallScope, MethodInfo, call::enqueue::Stop, scheduler::estimate::RunMode};
@@ -61,6 +63,8 @@ pub(crate) struct LongRun {
     pub(crate) since: Option<Instant>,
     /// The call that made this one.
     pub(crate) parent: Option<CallScope>,
+    /// `true` if one of the actor's own inputs has made the call.
+    pub(crate) is_input: bool,
 }
 
 /// The methods of one actor that wait for something, by number.
@@ -88,16 +92,12 @@ impl LongRuns {
         Some(run)
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.runs.len()
+    pub(super) fn iter(&self) -> impl Iterator<Item = &LongRun> {
+        self.runs.iter().map(|(_, run)| run)
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.runs.is_empty()
-    }
-
-    pub(super) fn to_vec(&self) -> Vec<LongRun> {
-        self.runs.iter().map(|(_, run)| run.clone()).collect()
     }
 }
 
@@ -139,6 +139,8 @@ pub(super) struct Backlog<J> {
     pub(super) runs: LongRuns,
     /// Woken when the running job has to learn of a stop, or when more jobs can interleave with the running ones.
     pub(super) activity: Option<Waker>,
+    /// Set while tasks wait until all calls have begun.
+    pub(super) all_begun: Option<Arc<SetOnce<()>>>,
 }
 
 /// Jobs that interleave.
@@ -306,6 +308,7 @@ impl<J> Backlog<J> {
             sharing: None,
             runs: LongRuns::default(),
             activity: None,
+            all_begun: None,
         })
     }
 

@@ -17,15 +17,6 @@ const BLOCKED_MIN: Duration = Duration::from_secs(1);
 
 type Methods = Vec<(&'static MethodInfo, MethodTypes)>;
 
-/// The numbers of an actor's running methods.
-pub(crate) struct RunningMethods {
-    /// Those that wait for something.
-    pub(crate) pending: usize,
-    /// Those that have a scope.
-    pub(crate) scopes: usize,
-    pub(crate) interleave: bool,
-}
-
 impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Records which method begins.
     #[inline]
@@ -53,7 +44,15 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Adds a running method that waits for something. Returns its number.
     #[inline]
     pub(crate) fn begin_long(&self, run: LongRun) -> u64 {
-        self.lock().backlog().runs.add(run)
+        let mut inner = self.lock();
+        let backlog = inner.backlog();
+        let number = backlog.runs.add(run);
+        let is_watched = backlog.all_begun.is_some();
+        drop(inner);
+        if is_watched {
+            self.report_if_all_begun();
+        }
+        number
     }
 
     /// Removes the running method with this number.
@@ -66,23 +65,36 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
     }
 
-    /// Counts the running methods. The cell derives from that how many references its own activity holds.
-    pub(crate) fn running_methods(&self) -> RunningMethods {
-        let inner = self.lock();
-        let backlog = inner.backlog.as_ref();
-        let sharing = backlog.and_then(|backlog| backlog.sharing.as_ref());
-        RunningMethods {
-            pending: backlog.map_or(0, |backlog| backlog.runs.len()),
-            scopes: sharing.map_or(usize::from(self.running.load(Relaxed) != 0), |sharing| sharing.calls.len()),
-            interleave: sharing.is_some(),
-        }
+    /// Returns `true` if a method that waits for something is `of_kind`, which is called under the lock.
+    pub(crate) fn has_pending(&self, of_kind: impl Fn(&LongRun) -> bool) -> bool {
+        self.lock().backlog.as_ref().is_some_and(|backlog| backlog.runs.iter().any(of_kind))
     }
 
-    /// Returns `true` if a method waits for something, and no call or message waits to begin.
-    pub(crate) fn has_begun_all(&self) -> bool {
+    /// Returns the calls from which the waiting jobs descend.
+    pub(crate) fn callers(&self) -> Vec<CallScope> {
         let inner = self.lock();
-        let Some(backlog) = &inner.backlog else { return false };
-        !backlog.runs.is_empty() && !backlog.queue.iter().any(|queued| queued.job.is_call())
+        let Some(backlog) = &inner.backlog else { return Vec::new() };
+        let jobs = backlog.queue.iter().map(|queued| &queued.job).chain(&backlog.aside);
+        jobs.filter_map(|job| job.describe().1).collect()
+    }
+
+    /// Waits until a method waits for something, and no call or message waits to begin.
+    pub(crate) async fn all_begun(&self) {
+        let all_begun = self.lock().backlog().all_begun.get_or_insert_default().clone();
+        self.report_if_all_begun();
+        all_begun.wait().await;
+    }
+
+    #[cold]
+    pub(super) fn report_if_all_begun(&self) {
+        let mut inner = self.lock();
+        let Some(backlog) = &mut inner.backlog else { return };
+        if backlog.runs.is_empty() || backlog.queue.iter().any(|queued| queued.job.is_call()) {
+            return;
+        }
+        let Some(all_begun) = backlog.all_begun.take() else { return };
+        drop(inner);
+        let _ = all_begun.set(());
     }
 
     /// Returns `true` if the present or last state was asked to stop at its next await.
@@ -111,18 +123,23 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             oldest = backlog.queue.front().map(|oldest| oldest.ticket);
             let all = backlog.queue.iter().map(|queued| &queued.job).chain(&backlog.aside);
             jobs = all.take(waiting_max).map(J::describe).collect();
-            runs = backlog.runs.to_vec();
+            runs = backlog.runs.iter().cloned().collect();
         }
         if runs.is_empty()
             && let Some(methods) = if_busy()
         {
             let method = methods.iter().map(|(method, _)| *method).find(|method| method.hash() as u32 == latest);
-            runs.push(LongRun { method, since: blocked.and_then(|time| now().checked_sub(time)), parent: None });
+            runs.push(LongRun {
+                method,
+                since: blocked.and_then(|time| now().checked_sub(time)),
+                parent: None,
+                is_input: false,
+            });
         }
         // Without the lock, because a system's ids are formatted by user code.
         let callers = |parent: Option<CallScope>| parent.map(|parent| parent.describe()).unwrap_or_default();
         let mut running = Vec::new();
-        for LongRun { method, since, parent } in runs {
+        for LongRun { method, since, parent, .. } in runs {
             if let Some(method) = method {
                 running.push(RunningCall { method, since, callers: callers(parent) });
             }

@@ -95,6 +95,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         };
         wake_after_methods(admitted);
         wake_actor(activity);
+        self.report_if_all_begun();
         Some(job)
     }
 }

@@ -40,11 +40,6 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.running() == call || self.lock().sharing().is_some_and(|sharing| sharing.calls.contains(&call))
     }
 
-    /// Returns `true` if methods interleave, and no job waits to begin.
-    pub(crate) fn only_interleaves(&self) -> bool {
-        self.lock().backlog.as_ref().is_some_and(|backlog| backlog.sharing.is_some() && backlog.queue.is_empty())
-    }
-
     /// Removes a call that has ended from those that interleave.
     pub(crate) fn end_shared(&self, call: u64) {
         if let Some(sharing) = self.lock().sharing() {

@@ -13,7 +13,7 @@ use actor_wire::lock;
 use super::workers::{AnyFactory, Workers};
 use crate::{
     ActorSystem, BoxFuture, CallScope, ExitReason,
-    call::enqueue::Stop,
+    call::{enqueue::Stop, waits::Waits},
     cell::{ActorCell, AnyActor, CellState, JobEnd, PendingMethod, Remains, StateOwner, access::no_state},
     lifecycle::{options::CellOptions, restart_state::RestartState, start_gate::StartGate},
     system::SharedContext,
@@ -65,6 +65,10 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
 
     fn is_vacant(&self) -> bool {
         self.restart_state.as_deref().is_some_and(StateOwner::<S>::is_vacant)
+    }
+
+    fn restarter(&self) -> Option<Arc<Waits>> {
+        self.restart_state.as_deref().and_then(StateOwner::<S>::restarter)
     }
 
     fn hides_stop_hook(&self) -> bool {

@@ -73,7 +73,7 @@ pub fn spawn_pool_with<A: DistributedActor>(
         panic!("{why}");
     }
     let front = WorkerFactory::new(workers, factory).spawn_cell(system, options.into(), None);
-    ActorRef::of_local(Local(front, None))
+    ActorRef::of_local(Local::of_cell(front))
 }
 
 /// The number of a pool's workers, and the function that makes them.
@@ -117,7 +117,7 @@ impl<A: DistributedActor> WorkerFactory<A> {
 
     /// Spawns a pool without a supervisor.
     pub fn spawn(&self, system: &A::System) -> ActorRef<A> {
-        ActorRef::of_local(Local(self.spawn_cell(system, CellOptions::plain(), None), None))
+        ActorRef::of_local(Local::of_cell(self.spawn_cell(system, CellOptions::plain(), None)))
     }
 
     /// Spawns a pool, and returns its front. The gate of a supervised pool learns when all workers have started.

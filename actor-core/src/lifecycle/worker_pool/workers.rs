@@ -18,7 +18,7 @@ use super::{
     turn::WorkerTurn,
 };
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, Exit, ExitReason, Terminated, WeakAnyLocal,
+    ActorSystem, BoxFuture, Exit, ExitReason, Terminated,
     call::{
         enqueue::{EnqueueMode, Stop, WhenFull},
         frame::as_method,
@@ -49,7 +49,7 @@ pub(super) trait AnyFactory<S: ActorSystem>: Send + Sync {
 pub(super) type OnStarted = Box<dyn FnOnce() + Send>;
 
 pub(super) struct Workers<S: ActorSystem> {
-    front: WeakAnyLocal<S>,
+    front: Weak<ActorCell<S>>,
     pub(super) cells: Arc<[Arc<ActorCell<S>>]>,
     factory: Arc<dyn AnyFactory<S>>,
     /// Learns when all workers have started.
@@ -89,7 +89,7 @@ impl<S: ActorSystem> Workers<S> {
             };
             let cells: Arc<[_]> = (0..count).map(cell).collect();
             let state = PoolState { roster: Roster::new(cells.clone()), started: 0, stop: Stop::No, serving: None };
-            Self { front: front.weak(), cells, factory, gate, state: state.into(), checking: Mutex::default() }
+            Self { front: front.me.clone(), cells, factory, gate, state: state.into(), checking: Mutex::default() }
         });
         for cell in this.cells.iter() {
             this.factory.announce(cell);
@@ -193,8 +193,8 @@ impl<S: ActorSystem> Workers<S> {
         if self.state().stop != Stop::No {
             return;
         }
-        front.0.note_start_failure(cause);
-        front.0.stop_because(ExitReason::new(Exit::Failed, "a worker of the pool could not start").caused_by(cause));
+        front.note_start_failure(cause);
+        front.stop_because(ExitReason::new(Exit::Failed, "a worker of the pool could not start").caused_by(cause));
     }
 
     /// Stops all workers for good.
@@ -267,7 +267,7 @@ impl<S: ActorSystem> Workers<S> {
     /// earlier jobs have all ended. A mark is a job that does nothing but hold a place in the queue.
     fn hand_out(self: &Arc<Self>, mut state: MutexGuard<'_, PoolState<S>>) {
         // Dropped after the lock, because it may be the last reference.
-        let Some(AnyLocal(front)) = &self.front.upgrade() else { return };
+        let Some(front) = &self.front.upgrade() else { return };
         let PoolState { roster, serving, stop, .. } = &mut *state;
         if *stop == Stop::No {
             while serving.is_some() && !front.mailbox.is_stopping() && roster.take_job(front) {}
@@ -356,7 +356,7 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
     }
 
     fn front(&self) -> Option<Arc<ActorCell<S>>> {
-        self.workers.upgrade()?.front.0.upgrade()
+        self.workers.upgrade()?.front.upgrade()
     }
 
     fn state_has_ended(&self, _: &ActorCell<S>, reason: &ExitReason) -> bool {
@@ -368,7 +368,7 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
     }
 
     fn takes_input(&self) -> bool {
-        self.workers.upgrade().and_then(|workers| workers.front.upgrade()).is_some_and(|front| front.0.takes_input())
+        self.workers.upgrade().and_then(|workers| workers.front.upgrade()).is_some_and(|front| front.takes_input())
     }
 
     fn sees_jobs(&self) -> bool {
@@ -378,9 +378,9 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
     /// Takes a call that waits at the front and whose condition holds for this worker's state.
     fn take_ready(&self, is_ready: &mut dyn FnMut(&Envelope<S>) -> bool) -> Option<Envelope<S>> {
         let workers = self.workers.upgrade()?;
-        let front = workers.front.upgrade().filter(|front| !front.0.mailbox.is_stopping())?;
+        let front = workers.front.upgrade().filter(|front| !front.mailbox.is_stopping())?;
         let alone = lock(&workers.checking);
-        let job = front.0.take_wanted(is_ready);
+        let job = front.take_wanted(is_ready);
         drop(alone);
         workers.change(|roster| roster.has_checked(self.worker, job.is_some()));
         let Envelope::Job(job) = job? else { return None };

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use actor_core::{ActorId, ActorState, AnyLocal, NodeId, SystemError, WeakAnyLocal};
+use actor_core::{ActorId, ActorState, AnyLocal, NodeId, SystemError};
 use actor_wire::{Instant, lock, now, runtime::yield_now};
 
 use crate::{
@@ -60,7 +60,7 @@ impl Node {
     pub fn snapshot(&self, request: &SnapshotRequest) -> NodeSnapshot {
         let mut census = Census::new(&self.inner, request);
         for (instance, actor) in self.inner.actors.steps().flatten() {
-            census.look(instance, &actor);
+            actor.visit(|actor| census.look(instance, actor));
         }
         describe(&self.inner, census)
     }
@@ -96,7 +96,7 @@ pub(crate) async fn snapshot_in_steps(inner: &Inner, request: &SnapshotRequest) 
     let mut census = Census::new(inner, request);
     for actors in inner.actors.steps() {
         for (instance, actor) in &actors {
-            census.look(*instance, actor);
+            actor.visit(|actor| census.look(*instance, actor));
         }
         yield_now().await;
     }
@@ -162,8 +162,8 @@ pub(crate) async fn running_by_type(inner: &Inner) -> BTreeMap<&'static str, u64
     // Types without actors stay in the list, so that tools see them fall to zero.
     let mut running: BTreeMap<_, _> = inner.actors.started().into_keys().map(|name| (name, 0)).collect();
     for actors in inner.actors.steps() {
-        for actor in actors.iter().filter_map(|(_, actor)| actor.upgrade()) {
-            *running.entry(actor.type_name()).or_default() += 1;
+        for name in actors.iter().filter_map(|(_, actor)| actor.visit(AnyLocal::type_name)) {
+            *running.entry(name).or_default() += 1;
         }
         yield_now().await;
     }
@@ -304,8 +304,7 @@ impl<'a> Census<'a> {
     }
 
     /// Counts an actor, and lists it if the request asks for it or if it is stuck.
-    fn look(&mut self, instance: u64, actor: &WeakAnyLocal<Node>) {
-        let Some(actor) = actor.upgrade() else { return };
+    fn look(&mut self, instance: u64, actor: &AnyLocal<Node>) {
         let id = ActorId::new(self.node, instance);
         let name = actor.type_name();
         if !std::ptr::eq(self.latest.0, name) {
@@ -320,7 +319,7 @@ impl<'a> Census<'a> {
             return;
         }
         let state = actor.look(0);
-        let mut summary = summary(id, &actor, &state, &self.names, &self.clock);
+        let mut summary = summary(id, actor, &state, &self.names, &self.clock);
         if may_be_stuck {
             summary.problem = self.problem(id, &state, &mut summary);
         }

@@ -76,7 +76,7 @@ fn spawn_front<A: DistributedActor + Clone>(
     });
     let start = if A::HAS_ON_START { Some(hooks::start::<A>()) } else { None };
     announce_and_start::<A>(&cell, start);
-    ActorRef::of_local(Local(cell, None))
+    ActorRef::of_local(Local::of_cell(cell))
 }
 
 impl<A: DistributedActor> TypedActor<A> {

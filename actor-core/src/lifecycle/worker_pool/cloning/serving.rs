@@ -19,11 +19,11 @@ use crate::{
     ActorSystem, MethodInfo, ResultHandler,
     call::{
         enqueue::{Stop, panicked},
-        frame::{MethodKind, as_method},
+        frame::as_method,
         parts::Purpose,
     },
     catch_panic,
-    cell::{ActorCell, ActorType, AnyActor, CellState, Envelope, Job, JobEnd, input_calls::pause_if_abandoned},
+    cell::{ActorCell, ActorType, AnyActor, CellState, Envelope, Job, JobEnd, input_calls::pause_if_unreferenced},
 };
 
 /// The future that holds the original while calls run on its clones. To the cell, it is one pending method.
@@ -231,8 +231,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
         } else if purpose == Purpose::Input && self.calls.are_all_inputs() {
             // All running calls come from the server's own inputs (streams, futures and timers). If it has no references
             // left, they have to pause: calls that overlap would keep it from becoming idle, and so from ending.
-            // `Shared` makes the check expect two references to the front, which is what this activity has.
-            pause_if_abandoned(front, MethodKind::Shared);
+            pause_if_unreferenced(front);
         }
         let clone = match as_method(|| catch_panic(|| (self.clone)(&mut *original.actor))) {
             Ok(clone) => clone,

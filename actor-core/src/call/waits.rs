@@ -1,0 +1,186 @@
+//! What each actor and supervisor is known to wait for, so that an end never waits for something that waits for it.
+//!
+//! The waits form a graph. Queued calls and waits for an end add to it (`waiting.rs`). A parent follows it from the child
+//! that it waits for (`cell/children.rs`), and so does a supervisor.
+
+use std::{
+    collections::HashSet,
+    fmt,
+    future::poll_fn,
+    pin::{Pin, pin},
+    ptr,
+    sync::{Arc, Mutex, OnceLock, Weak},
+    task::{Context, Poll},
+};
+
+use actor_wire::lock;
+use tokio::sync::{Notify, futures::OwnedNotified};
+
+use crate::tidy_list::push_and_tidy;
+
+/// The waits of one actor or supervisor. All workers of a pool or a cloned server share them.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct Waits {
+    /// The actor's id, as it appears in a chain of calls.
+    pub(crate) name: OnceLock<String>,
+    list: Mutex<Vec<Weak<Wait>>>,
+    changed: Arc<Notify>,
+}
+
+/// A wait for another actor or supervisor. It lasts until it is dropped.
+pub(crate) struct Wait {
+    pub(super) other: Arc<Waits>,
+    pub(super) awaited: WaitFor,
+    /// Returns `false` for an actor in the chain of calls that has given up its call since.
+    pub(super) holds_up: Box<dyn Fn(&Waits) -> bool + Send + Sync>,
+}
+
+pub(crate) enum WaitFor {
+    /// The turn of a call in the other's mailbox.
+    Turn(Box<dyn Turn>),
+    /// Something that the other was asked to do, such as to stop.
+    Request,
+    /// The other's end, which may never come. The function returns `true` once that has begun.
+    End(Box<dyn Fn() -> bool + Send + Sync>),
+    /// The end of a child. The parent gives this wait up if it closes a cycle.
+    Child,
+}
+
+/// The turn of a queued call.
+pub(crate) trait Turn: Send + Sync {
+    fn has_come(&self) -> bool;
+    /// Returns the callee's supervisor, if that has to restart it first.
+    fn restarter(&self) -> Option<Arc<Waits>>;
+    /// Fails the call as not executed.
+    fn refuse(&self);
+}
+
+impl Waits {
+    /// Awaits the end of a child that this supervisor stops.
+    ///
+    /// The supervisor restarts no other child meanwhile. So this refuses the calls that hold up that end, and that wait for
+    /// such a restart.
+    pub async fn await_child<F: Future>(self: &Arc<Self>, child: Arc<Self>, ended: F) -> F::Output {
+        let _wait = self.begin(child.clone(), WaitFor::Request);
+        let mut ended = pin!(ended);
+        loop {
+            let mut reach = Reach::of(&child, |awaited| !matches!(awaited, WaitFor::Child));
+            for wait in reach.waits.drain(..) {
+                if let WaitFor::Turn(turn) = &wait.awaited
+                    && turn.restarter().is_some_and(|restarter| Arc::ptr_eq(&restarter, self))
+                {
+                    turn.refuse();
+                }
+            }
+            let next = poll_fn(|cx| match ended.as_mut().poll(cx) {
+                Poll::Ready(output) => Poll::Ready(Some(output)),
+                Poll::Pending => reach.changes.poll(cx).map(|()| None),
+            });
+            if let Some(output) = next.await {
+                return output;
+            }
+        }
+    }
+
+    /// Records a wait that belongs to no chain of calls.
+    pub(crate) fn begin(&self, other: Arc<Self>, awaited: WaitFor) -> Arc<Wait> {
+        let wait = Arc::new(Wait { other, awaited, holds_up: Box::new(|_| true) });
+        self.add(&wait);
+        wait
+    }
+
+    pub(super) fn add(&self, wait: &Arc<Wait>) {
+        push_and_tidy(&mut lock(&self.list), Arc::downgrade(wait), |known| known.strong_count() > 0);
+        self.note_change();
+    }
+
+    /// Wakes the ends that depend on this actor.
+    pub(crate) fn note_change(&self) {
+        self.changed.notify_waiters();
+    }
+
+    /// Returns the waits that hold this actor up now.
+    fn current(&self) -> Vec<Arc<Wait>> {
+        let mut waits: Vec<_> = lock(&self.list).iter().filter_map(Weak::upgrade).collect();
+        // Once a method runs, its own waits are recorded for its callers.
+        waits.retain(|wait| !matches!(&wait.awaited, WaitFor::Turn(turn) if turn.has_come()));
+        waits.retain(|wait| (wait.holds_up)(self));
+        waits
+    }
+}
+
+impl fmt::Debug for Waits {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Waits")
+    }
+}
+
+/// An actor, and all that it waits for, directly or through others.
+#[derive(Default)]
+pub(crate) struct Reach {
+    members: Vec<Arc<Waits>>,
+    waits: Vec<Arc<Wait>>,
+    /// Completes when the reach may have grown.
+    pub(crate) changes: Changes,
+}
+
+impl Reach {
+    pub(crate) fn of(first: &Arc<Waits>, follows: fn(&WaitFor) -> bool) -> Self {
+        let mut reach = Self::default();
+        let mut seen = HashSet::new();
+        let mut unvisited = vec![first.clone()];
+        reach.changes.listen(first);
+        while let Some(member) = unvisited.pop() {
+            if !seen.insert(Arc::as_ptr(&member)) {
+                continue;
+            }
+            for wait in member.current().into_iter().filter(|wait| follows(&wait.awaited)) {
+                // Listen before looking, so that no change is missed.
+                reach.changes.listen(&wait.other);
+                unvisited.push(wait.other.clone());
+                if let WaitFor::Turn(turn) = &wait.awaited
+                    && let Some(restarter) = turn.restarter()
+                {
+                    reach.changes.listen(&restarter);
+                    unvisited.push(restarter);
+                }
+                reach.waits.push(wait);
+            }
+            reach.members.push(member);
+        }
+        reach
+    }
+
+    pub(crate) fn contains(&self, waits: &Waits) -> bool {
+        self.members.iter().any(|member| ptr::eq(&**member, waits))
+    }
+
+    pub(crate) fn contains_name(&self, name: &str) -> bool {
+        self.members.iter().any(|member| member.name.get().is_some_and(|known| known == name))
+    }
+
+    /// Returns `true` if one of the waits is for an end that has not begun.
+    pub(crate) fn may_wait_forever(&self) -> bool {
+        self.waits.iter().any(|wait| matches!(&wait.awaited, WaitFor::End(has_begun) if !has_begun()))
+    }
+}
+
+/// Waits for the first change of several actors.
+#[derive(Default)]
+pub(crate) struct Changes(Vec<Pin<Box<OwnedNotified>>>);
+
+impl Changes {
+    pub(crate) fn listen(&mut self, waits: &Waits) {
+        self.0.push(Box::pin(waits.changed.clone().notified_owned()));
+    }
+
+    pub(crate) fn add(&mut self, more: Self) {
+        self.0.extend(more.0);
+    }
+
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let has_changed = self.0.iter_mut().any(|change| change.as_mut().poll(cx).is_ready());
+        if has_changed { Poll::Ready(()) } else { Poll::Pending }
+    }
+}

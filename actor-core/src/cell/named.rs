@@ -1,0 +1,95 @@
+//! An actor, as the scopes of its calls know it.
+
+use std::sync::{Arc, Weak};
+
+use super::{ActorCell, CellCore, Counted};
+use crate::{
+    ActorSystem, BoxFuture, MethodInfo, SystemError,
+    call::{
+        frame::{MethodFrame, MethodKind, OpensScope},
+        scope::Named,
+        waits::Waits,
+    },
+};
+
+impl<S: ActorSystem> OpensScope for ActorCell<S> {
+    fn open_call(&self, frame: &MethodFrame) -> Option<(u64, Arc<dyn Named>)> {
+        // The scope may outlive the method. An input must not keep its actor alive, and a parent may wait for its child's end.
+        let me: Arc<dyn Named> = if frame.is_input || self.references.is_child() {
+            Arc::new(WeakNamed { is_for_input: frame.is_input, ..WeakNamed::of(self) })
+        } else {
+            self.me.upgrade()?
+        };
+        let call = self.system.mint_call_id();
+        match frame.kind {
+            MethodKind::Shared => self.mailbox.begin_shared(Some(call)),
+            MethodKind::Sync | MethodKind::Async => self.mailbox.set_running(call),
+        }
+        if let Some(owner) = self.owner() {
+            owner.call_was_opened(call);
+        }
+        Some((call, me))
+    }
+}
+
+impl<S: ActorSystem> Named for ActorCell<S> {
+    fn name(&self) -> String {
+        self.id.to_string()
+    }
+
+    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
+        run_delegated(self, self.me.upgrade(), rest);
+    }
+
+    fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
+        self.dead_letter(Some(method), error);
+    }
+
+    fn waits(&self) -> Option<Arc<Waits>> {
+        Some(Self::waits(self))
+    }
+}
+
+/// An actor that the scope does not keep alive.
+pub(crate) struct WeakNamed<S: ActorSystem> {
+    pub(crate) core: CellCore<S>,
+    cell: Weak<ActorCell<S>>,
+    is_for_input: bool,
+}
+
+impl<S: ActorSystem> WeakNamed<S> {
+    pub(crate) fn of(cell: &ActorCell<S>) -> Self {
+        Self { core: cell.shared_core(), cell: cell.me.clone(), is_for_input: false }
+    }
+}
+
+impl<S: ActorSystem> Named for WeakNamed<S> {
+    fn name(&self) -> String {
+        self.core.id.to_string()
+    }
+
+    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
+        let kept = if self.is_for_input { None } else { self.cell.upgrade() };
+        run_delegated(&self.core, kept, rest);
+    }
+
+    fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
+        self.core.dead_letter(Some(method), error);
+    }
+
+    fn waits(&self) -> Option<Arc<Waits>> {
+        Some(self.cell.upgrade().map_or_else(|| self.core.own_waits(), |cell| cell.waits()))
+    }
+}
+
+/// Runs a delegated reply. It counts as a reference to `kept`, because it may need that actor's state or inputs.
+fn run_delegated<S: ActorSystem>(actor: &CellCore<S>, kept: Option<Arc<ActorCell<S>>>, rest: BoxFuture<'static, ()>) {
+    let kept = kept.map(Counted::new);
+    // A shutdown waits for this, as for the actor's methods.
+    let pending = actor.delegations().add();
+    drop(actor.execute(Box::pin(async move {
+        rest.await;
+        drop(kept);
+        drop(pending);
+    })));
+}
