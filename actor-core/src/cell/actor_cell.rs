@@ -14,6 +14,7 @@ use super::{
     input_calls::InputCalls,
     mailbox::Mailbox,
     references::References,
+    resigned::resign,
     task::{ActorTask, Rest},
 };
 use crate::{
@@ -487,7 +488,7 @@ impl<S: ActorSystem> ActorCell<S> {
     #[inline]
     fn resign_id(&self) {
         if !self.is_part() {
-            self.system.resign_id(&self.id);
+            resign(&self.system, &self.id);
         }
     }
 
@@ -572,7 +573,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let Some(mut state) = self.mailbox.take_idle_state() else {
             // An actor that may return has not given its id back yet.
             if self.may_return() {
-                self.system.resign_id(&self.id);
+                resign(&self.system, &self.id);
             }
             return;
         };
@@ -631,7 +632,7 @@ impl<S: ActorSystem> ActorCell<S> {
     fn count_ending(&self) -> Option<Arc<Ending>> {
         match self.system.internals() {
             Some(node) => Some(node.count_ending(&self.id)),
-            None => Some(self.runtime.as_ref()?.ending.clone()),
+            None => Some(self.runtime.as_ref()?.count_ending()),
         }
     }
 
@@ -675,7 +676,7 @@ impl<S: ActorSystem> Drop for FinalState<S> {
             let keeps_id = self.keeps_id;
             remains.when_gone(&core.clone(), None, move || {
                 if keeps_id {
-                    core.system.resign_id(&core.id);
+                    resign(&core.system, &core.id);
                 }
                 core.announce(&ActorEnd::of(Terminated::Stopped, None), &mut None);
                 drop(counted);

@@ -78,7 +78,7 @@ impl<S: ActorSystem> Envelope<S> {
 
     /// Returns `true` if a task of this process waits for the result.
     #[inline]
-    pub(super) fn has_local_caller(&self) -> bool {
+    pub(crate) fn has_local_caller(&self) -> bool {
         self.call().is_some_and(|call| call.is_local)
     }
 

@@ -34,6 +34,7 @@ mod pending_job;
 pub(crate) mod ready;
 pub(crate) mod references;
 mod remains;
+pub(crate) mod resigned;
 pub(crate) mod running_job;
 mod scheduling;
 pub(crate) mod spare;

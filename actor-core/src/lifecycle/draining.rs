@@ -1,180 +1,139 @@
-//! Stops actors without losing the work that they have accepted.
+//! Waits for the work that a system has accepted, and for the work that follows from it.
+//!
+//! A drain puts a mark behind the work of each busy actor. What that work sends on is one level deeper, and gets the next
+//! marks. So no message has to carry its depth, or be counted.
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
-use actor_wire::{OnDrop, after, lock, now};
+use actor_wire::{after, now};
 
+use super::hooks::within_limit;
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal,
-    call::{cancel::Latch, reference::stop_remote, waiting::await_request},
-    cell::Job,
-    system::abilities,
-    yield_now,
+    ActorIdentity, ActorSystem, AnyLocal,
+    call::cancel::Latch,
+    scheduler::{pool::RunOnce, round::submit_elsewhere},
 };
 
-/// Through how many mailboxes a drain follows the messages that accepted work sends on. Without a limit, it would never end
-/// while actors keep each other busy, or tasks keep calling them.
-const PASSES_MAX: u32 = 32;
-/// A drain whose passes are quick makes more of them.
-const QUICK_PASSES_MAX: u32 = 4096;
+/// To which depth a drain follows any work. Without a limit, it would never end while actors keep each other busy, or tasks keep
+/// calling them.
+const DEPTH_MAX: u32 = 32;
+/// To which depth it follows work within `QUICK_TIME`, such as a batch that an actor works off by messages to itself.
+const QUICK_DEPTH_MAX: u32 = 4096;
 const QUICK_TIME: Duration = Duration::from_secs(1);
-/// The passes of each later wait, if the first one has given up.
-const LATER_PASSES_MAX: u32 = 3;
-/// Pause between checks whether a system still has ready work.
-const IDLE_POLL: Duration = Duration::from_millis(1);
 
-impl<A: ?Sized + Callable> ActorRef<A> {
-    /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
-    ///
-    /// Later calls and messages fail with `ActorStopped`, and so do calls that still wait for their `when` condition. Await the
-    /// result to wait until the actor has ended.
-    ///
-    /// A supervised actor or an entity keeps later calls for its next state, and an actor with clients serves them until they
-    /// have ended. For an entity, the result waits until it is unloaded.
-    ///
-    /// Another node may refuse the request, with the same result as for [`stop`](Self::stop). A node of a version before 0.1.2
-    /// always does.
-    ///
-    /// This is an associated function, so that it hides no method of the actor.
-    ///
-    #[doc = include_str!("../examples/stop_after_queue.md")]
-    pub fn stop_after_queue(this: &Self) -> Termination {
-        let Some(local) = Self::local(this) else {
-            return stop_remote(this.target(), abilities::request_stop_after_queue);
-        };
-        local.erase().stop_after_queue();
-        Termination::after_stop(&local.0)
-    }
-}
-
-impl<S: ActorSystem> AnyLocal<S> {
-    /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
-    pub fn stop_after_queue(&self) {
-        // A server goes on serving its clients, and an actor that returns runs later calls in its next state.
-        let has_clients = self.0.listeners.get().is_some_and(|listeners| listeners.link_state().links.has_clients());
-        if !has_clients {
-            self.0.mailbox.stop_input();
-            if !self.0.may_return() {
-                self.0.mailbox.close();
-            }
-        }
-        // The calls of an entity also wait while it has no state.
-        let has_queue = if self.is_stored() { self.0.is_busy() } else { self.has_work() };
-        if !has_queue {
-            return self.stop();
-        }
-        let me = self.downgrade();
-        self.mark(move || {
-            if let Some(me) = me.0.upgrade() {
-                me.stop();
-            }
-        });
-    }
-
-    /// Waits until a stored actor that was asked to stop has been unloaded. Does not load it again.
-    #[doc(hidden)]
-    pub async fn unloaded(&self) {
-        if self.0.is_busy() {
-            // A state that stops takes no more jobs, so the mark outlasts it.
-            let passed = Arc::<Latch>::default();
-            let reached = passed.clone();
-            self.mark(move || reached.set());
-            await_request(self.0.waits(), passed.wait()).await;
-        }
-    }
-
-    /// Waits until a call that is made now would begin, so that another actor can take it without overtaking earlier ones.
-    #[doc(hidden)]
-    pub async fn next_turn(self) {
-        let keeps_order = self.0.owner().is_none_or(|owner| owner.keeps_order());
-        if keeps_order && self.has_work() {
-            let passed = Arc::<Latch>::default();
-            let reached = passed.clone();
-            self.0.notify(Job::mark_of_turn(&self.0, OnDrop(move || reached.set())));
-            passed.wait().await;
-        }
-    }
-
-    /// Waits until the last call that the actor has accepted is running. Never completes if that call ends at once.
-    #[doc(hidden)]
-    pub async fn last_call_begun(self) {
-        self.0.mailbox.all_begun().await;
-    }
-
-    /// Returns a latch that is set when the calls and messages that the actor has accepted so far have run, or `None` if
-    /// there is nothing to wait for.
-    pub(crate) fn passed(&self) -> Option<Arc<Latch>> {
-        if !self.has_work() {
-            return None;
-        }
-        let passed = Arc::<Latch>::default();
-        let reached = passed.clone();
-        self.mark(move || reached.set());
-        Some(passed)
-    }
-
-    /// Returns `true` if the actor is busy, and has a state that will go on taking jobs.
-    fn has_work(&self) -> bool {
-        self.0.is_busy() && !self.0.mailbox.is_stopping() && !self.0.owner().is_some_and(|owner| owner.is_vacant())
-    }
-
-    /// Calls `reached` when the jobs that wait now have left the mailbox. A pending method is polled again.
-    fn mark(&self, reached: impl FnMut() + Send + Sync + 'static) {
-        self.0.notify(Job::mark(OnDrop(reached)));
-        self.0.mailbox.wake_running();
-    }
-}
+/// Returns all actors of a system.
+type ListActors<'a, S> = &'a (dyn Fn() -> Vec<AnyLocal<S>> + Sync);
 
 /// Waits for the actors of a system that shuts down.
 #[derive(Debug)]
 pub(super) struct Drain<S: ActorSystem> {
     pub(super) system: S,
-    /// `true` if the actors have not come to rest in all passes.
-    has_given_up: bool,
+    /// Where work has gone on beyond the limits. Later waits do not follow that work again.
+    restless: HashSet<Place<S::ActorId>>,
+}
+
+/// Where work waits or runs.
+#[derive(Debug, PartialEq, Eq, Hash)]
+enum Place<Id> {
+    Actor(Id),
+    DelegatedReplies,
+    /// Rounds also run work that has no mailbox, such as the `Drop` of an actor.
+    Rounds,
+}
+
+/// The work at one depth.
+struct Level<Id> {
+    places: HashSet<Place<Id>>,
+    /// All of them are set when the work has run.
+    marks: Vec<Arc<Latch>>,
 }
 
 impl<S: ActorSystem> Drain<S> {
     pub(super) fn new(system: S) -> Self {
-        Self { system, has_given_up: false }
+        Self { system, restless: HashSet::new() }
     }
 
-    /// Waits until the actors have run what they have accepted, and what follows from it. `actors` returns all of them.
-    pub(super) async fn wait(&mut self, actors: &(dyn Fn() -> Vec<AnyLocal<S>> + Sync)) {
-        let pool = self.system.settings().pool.as_deref();
-        let quick_until = after(QUICK_TIME);
-        let mut was_quiet = false;
-        let passes_max = if self.has_given_up { LATER_PASSES_MAX } else { QUICK_PASSES_MAX };
-        for pass in 0..passes_max {
-            if pass >= PASSES_MAX && now() >= quick_until {
+    /// Waits until the actors have run what they have accepted, and what follows from it.
+    pub(super) async fn wait(&mut self, actors: ListActors<'_, S>) {
+        let quick_until = if self.restless.is_empty() { after(QUICK_TIME) } else { now() };
+        let mut deep_places = HashSet::from([Place::Rounds]);
+        for depth in 0..QUICK_DEPTH_MAX {
+            if depth >= DEPTH_MAX && now() >= quick_until {
                 break;
             }
-            // Each pass puts a mark behind the work of each busy actor, and waits for the marks and for delegated replies.
-            let mut marks = Vec::new();
-            for actor in actors().into_iter().filter(|actor| !actor.is_stored()) {
-                marks.extend(actor.passed());
-                if pool.is_none() {
-                    marks.extend(actor.0.delegations().cohort.close());
-                }
-            }
-            marks.extend(pool.and_then(|pool| pool.delegated.cohort.close()));
-            // One quiet pass is not enough: a message may have gone from an actor that was not looked at yet to one that was.
-            let is_quiet = marks.is_empty() && pool.is_none_or(|pool| pool.is_idle());
-            if was_quiet && is_quiet {
-                return;
-            }
-            was_quiet = is_quiet;
-            for mark in &marks {
+            let level = self.mark_level(actors);
+            for mark in &level.marks {
                 mark.wait().await;
             }
-            if marks.is_empty() && !is_quiet {
-                yield_now().await;
+            // At first, a restless actor may also have new work, which it sends on.
+            if level.places.is_empty() || (depth > 0 && level.places.is_subset(&self.restless)) {
+                return;
+            }
+            if depth >= DEPTH_MAX / 2 {
+                deep_places.extend(level.places);
             }
         }
-        self.has_given_up = true;
+        self.restless.extend(deep_places);
+    }
+
+    /// Marks all work that there is now.
+    ///
+    /// This holds the states of idle actors meanwhile. Otherwise a message could slip from an actor that is not checked yet
+    /// through one that is.
+    fn mark_level(&self, list_actors: ListActors<'_, S>) -> Level<S::ActorId> {
+        let mut level = Level { places: HashSet::new(), marks: Vec::new() };
+        let actors = list_actors();
+        let mut idle = Vec::new();
+        for actor in actors.iter().filter(|actor| !actor.is_stored()) {
+            match actor.0.mailbox.take_unless_needed() {
+                Some(state) => idle.push((actor, state)),
+                None => level.mark_actor(actor),
+            }
+        }
+        self.mark_other_work(&actors, &mut level);
+        // An actor may have spawned another one just before it became idle.
+        if level.places.is_empty() {
+            let known: HashSet<_> = actors.iter().map(|actor| Arc::as_ptr(&actor.0)).collect();
+            for actor in list_actors().iter().filter(|actor| !known.contains(&Arc::as_ptr(&actor.0))) {
+                level.mark_actor(actor);
+            }
+        }
+        for (actor, state) in idle {
+            // A call does not count: if it follows from accepted work, its caller is marked.
+            if actor.0.mailbox.holds_any(|job| !job.has_local_caller()) {
+                level.mark_actor(actor);
+            }
+            actor.0.give_back(state);
+        }
+        level
+    }
+
+    /// Marks the delegated replies, and the work of rounds.
+    fn mark_other_work(&self, actors: &[AnyLocal<S>], level: &mut Level<S::ActorId>) {
+        let pool = self.system.settings().pool.as_deref();
+        let replies: Vec<_> = match pool {
+            Some(pool) => pool.delegated.cohort.close().into_iter().collect(),
+            None => actors.iter().filter_map(|actor| actor.0.delegations().cohort.close()).collect(),
+        };
+        if !replies.is_empty() {
+            level.places.insert(Place::DelegatedReplies);
+            level.marks.extend(replies);
+        }
+        if level.places.is_empty() && pool.is_some_and(|pool| !pool.is_idle()) {
+            let passed = Arc::<Latch>::default();
+            level.places.insert(Place::Rounds);
+            level.marks.push(passed.clone());
+            submit_elsewhere(&self.system, Box::new(RunOnce(move || passed.set())));
+        }
+    }
+}
+
+impl<Id: ActorIdentity> Level<Id> {
+    fn mark_actor<S: ActorSystem<ActorId = Id>>(&mut self, actor: &AnyLocal<S>) {
+        if actor.takes_jobs() && !actor.is_stored() {
+            self.places.insert(Place::Actor(actor.0.id.clone()));
+            self.marks.extend(actor.passed());
+        }
     }
 }
 
@@ -184,83 +143,5 @@ impl<S: ActorSystem> Drain<S> {
 #[doc(hidden)]
 pub async fn await_ready_work<S: ActorSystem>(system: &S) {
     let Some(pool) = &system.settings().pool else { return };
-    let deadline = after(system.settings().hook_time_max);
-    while !pool.is_idle() && now() < deadline {
-        system.sleep_until(after(IDLE_POLL)).await;
-    }
-}
-
-/// Stops those of `actors` that have a method under `#[on_stop]`, except the supervised ones.
-///
-/// A child stops after its parent, when it has run what the parent's hook has sent. Returns the actors that are stopped at
-/// once, and the children that are stopped later. The caller should not keep the children alive, so that those without other
-/// references end with their parents.
-pub(super) fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec<AnyLocal<S>>; 2] {
-    let families: HashMap<_, _> = actors.iter().filter_map(Family::of).collect();
-    let children: HashSet<_> = families.values().flat_map(|family| &family.children).map(|(id, _)| id).collect();
-    let (later, roots): (Vec<_>, Vec<_>) = actors.iter().cloned().partition(|actor| children.contains(&actor.0.id));
-    let families = Arc::new(Mutex::new(families));
-    for root in &roots {
-        let follows_hook = false;
-        stop_children_later(&families, &root.0.id, follows_hook);
-    }
-    let stopped_at_once: Vec<_> = roots.into_iter().filter(is_stopped_by_system).collect();
-    let stopped_later: Vec<_> = later.into_iter().filter(is_stopped_by_system).collect();
-    for actor in &stopped_at_once {
-        actor.stop();
-    }
-    [stopped_at_once, stopped_later]
-}
-
-/// A parent and its children, none of which this keeps alive.
-struct Family<S: ActorSystem> {
-    system: S,
-    parent: WeakAnyLocal<S>,
-    /// The end of the parent, if it has a stop hook.
-    ended: Option<BoxFuture<'static, Terminated>>,
-    children: Vec<(S::ActorId, WeakAnyLocal<S>)>,
-}
-
-/// Families by the ids of their parents. A parent that has ended no longer knows its children.
-type Families<S> = Arc<Mutex<HashMap<<S as ActorSystem>::ActorId, Family<S>>>>;
-
-impl<S: ActorSystem> Family<S> {
-    /// Returns the parent's id and its family, or `None` if it has no children.
-    fn of(parent: &AnyLocal<S>) -> Option<(S::ActorId, Self)> {
-        let children: Vec<_> =
-            parent.0.children().iter().map(|child| (child.0.id.clone(), child.downgrade())).collect();
-        if children.is_empty() {
-            return None;
-        }
-        let ended: Option<BoxFuture<'static, _>> = if parent.has_on_stop() { Some(parent.0.ended()) } else { None };
-        let family = Self { system: parent.0.system.clone(), parent: parent.downgrade(), ended, children };
-        Some((parent.0.id.clone(), family))
-    }
-}
-
-/// Stops the descendants of `parent` when it has ended. A parent without a stop hook is not stopped. If an ancestor has
-/// a hook (`follows_hook`), such a parent first runs its queue, because it may pass on what that hook has sent.
-fn stop_children_later<S: ActorSystem>(families: &Families<S>, parent: &S::ActorId, follows_hook: bool) {
-    let Some(Family { system, parent, ended, children }) = lock(families).remove(parent) else { return };
-    let families = families.clone();
-    let stop: BoxFuture<'static, ()> = Box::pin(async move {
-        let has_hook = ended.is_some();
-        if let Some(ended) = ended {
-            ended.await;
-        } else if follows_hook && let Some(passed) = parent.upgrade().and_then(|parent| parent.passed()) {
-            passed.wait().await;
-        }
-        for (id, child) in children {
-            stop_children_later(&families, &id, follows_hook || has_hook);
-            if let Some(child) = child.upgrade().filter(is_stopped_by_system) {
-                child.stop_after_queue();
-            }
-        }
-    });
-    drop(system.execute(stop));
-}
-
-/// Returns `true` if a shutdown has to stop this actor in order: it has a stop hook, and no supervisor stops it.
-fn is_stopped_by_system<S: ActorSystem>(actor: &AnyLocal<S>) -> bool {
-    actor.has_on_stop() && !actor.is_supervised()
+    within_limit(system, system.settings().hook_time_max, pool.idle()).await;
 }

@@ -1,19 +1,15 @@
 //! Ends all actors of a system in order.
 
-use std::{
-    future::poll_fn,
-    pin::pin,
-    sync::{Arc, atomic::Ordering::Relaxed},
-    task::Poll,
-    time::Duration,
-};
+use std::{future::poll_fn, pin::pin, sync::atomic::Ordering::Relaxed, task::Poll, time::Duration};
 
 use actor_wire::{Instant, after, later, now};
 use tokio::sync::oneshot;
 
-use super::draining::{Drain, stop_parents_first};
+use super::{draining::Drain, stopping::stop_parents_first};
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, CallScope, Settings, WeakAnyLocal, in_method, poll_without_budget,
+    ActorSystem, AnyLocal, BoxFuture, CallScope, Settings, WeakAnyLocal,
+    cell::resigned::await_resigned,
+    in_method, poll_without_budget,
     scheduler::{actor_runtime::ActorRuntime, pool::ReadyPool},
 };
 
@@ -21,12 +17,10 @@ use crate::{
 const LAST_MESSAGES_TIME_MIN: Duration = Duration::from_secs(1);
 /// Time for the states and tasks of the last actors to be dropped. One that blocks its thread is left behind.
 const END_TIME_MAX: Duration = Duration::from_secs(1);
-/// How often a shutdown looks for actors that have appeared or begun to end meanwhile, such as those that hooks spawn.
-const ROUNDS_MAX: u32 = 8;
+/// To which depth a shutdown follows ends that cause further ends, as when a hook spawns an actor with a hook.
+const END_DEPTH_MAX: u32 = 8;
 /// Lets a hook that uses all of its time end by its own limit.
 const HOOK_MARGIN: Duration = Duration::from_millis(100);
-/// Pause between checks whether the actors without references have ended.
-const ENDING_POLL: Duration = Duration::from_millis(2);
 
 /// Ends all actors of `system` in order, as `Node::shutdown` does. This is for actor systems of your own.
 ///
@@ -113,9 +107,7 @@ impl<S: ActorSystem> PlainSystem<S> {
     /// Waits for the states of actors without references and hooks, whose ids are given back before they are dropped.
     async fn await_dropped(&self) {
         let Some(runtime) = ActorRuntime::current() else { return };
-        while Arc::strong_count(&runtime.ending) > 1 {
-            self.sleep_until(after(ENDING_POLL)).await;
-        }
+        runtime.all_ended().await;
     }
 }
 
@@ -138,14 +130,13 @@ impl<S: ActorSystem> ShutdownSteps<S> for PlainSystem<S> {
 
     fn await_unreferenced(&self) -> BoxFuture<'_, bool> {
         Box::pin(async {
-            let mut has_waited = false;
+            if !self.has_unreferenced() {
+                return false;
+            }
             // The wait is limited to the time of one hook, because further actors may lose their references all the time.
             let deadline = after(Shutdown::<S>::hook_time(self.system.settings()));
-            while self.has_unreferenced() && now() < deadline {
-                self.sleep_until(after(ENDING_POLL)).await;
-                has_waited = true;
-            }
-            has_waited
+            until(self, deadline, await_resigned(|| self.has_unreferenced())).await;
+            true
         })
     }
 
@@ -227,7 +218,7 @@ impl<S: ActorSystem> Shutdown<S> {
             pool.is_draining.store(true, Relaxed);
         }
         let drained = async {
-            for _ in 0..ROUNDS_MAX {
+            for _ in 0..END_DEPTH_MAX {
                 self.0.wait(&|| steps.actors()).await;
                 if !steps.await_unreferenced().await {
                     break;
@@ -244,7 +235,7 @@ impl<S: ActorSystem> Shutdown<S> {
         let hook_time = Self::hook_time(self.0.system.settings());
         // All rounds together get the time of the parents' hooks, and that of their children's.
         let hooks_end = later(deadline.max(now()), hook_time.saturating_mul(2));
-        for round in 0..ROUNDS_MAX {
+        for round in 0..END_DEPTH_MAX {
             let hooks = async {
                 let (mut running, has_waited) = running_actors(steps).await;
                 let mut ends = Vec::new();
@@ -286,7 +277,7 @@ fn own_pool(system: &impl ActorSystem) -> Option<&ReadyPool> {
 /// Returns all actors, once those without references have ended. Also returns `true` if it has waited for any of these.
 async fn running_actors<S: ActorSystem>(steps: &dyn ShutdownSteps<S>) -> (Vec<AnyLocal<S>>, bool) {
     let mut has_waited = false;
-    for _ in 0..ROUNDS_MAX {
+    for _ in 0..END_DEPTH_MAX {
         // Listed first, so that an actor which loses its last reference now is found in one of the two ways.
         let running = steps.actors();
         if !steps.has_unreferenced() {

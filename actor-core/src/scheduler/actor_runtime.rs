@@ -48,7 +48,7 @@ pub(crate) struct ActorRuntime {
     #[cfg(not(target_family = "wasm"))]
     pub(super) spare_thread: Option<Arc<SpareThread>>,
     /// Each actor without references has a clone while its state waits to be dropped.
-    pub(crate) ending: Arc<Ending>,
+    ending: Mutex<Weak<Ending>>,
     /// The rounds that were spawned, and have not ended.
     rounds: Mutex<Vec<Arc<WatchedRound>>>,
 }
@@ -96,7 +96,7 @@ impl ActorRuntime {
             spare_thread: SpareThread::of(&handle),
             handle,
             has_ended: AtomicBool::new(false),
-            ending: Arc::new(Ending(Arc::default())),
+            ending: Mutex::default(),
             rounds: Mutex::default(),
         });
         runtimes.push(runtime.clone());
@@ -115,6 +115,24 @@ impl ActorRuntime {
         });
         drop(runtime.handle.spawn(waiting));
         runtime
+    }
+
+    /// Counts an actor without references as ending, until the result is dropped.
+    pub(crate) fn count_ending(&self) -> Arc<Ending> {
+        let mut current = lock(&self.ending);
+        current.upgrade().unwrap_or_else(|| {
+            let ending = Arc::new(Ending(Arc::default()));
+            *current = Arc::downgrade(&ending);
+            ending
+        })
+    }
+
+    /// Waits until no actor is counted as ending.
+    pub(crate) async fn all_ended(&self) {
+        let Some(ending) = lock(&self.ending).upgrade() else { return };
+        let ended = ending.0.clone().notified_owned();
+        drop(ending);
+        ended.await;
     }
 
     /// Enters the runtime, if this thread would otherwise start an actor's task on none, or on one that may end before it.

@@ -20,6 +20,7 @@ use actor_wire::{
     Instant, lock,
     runtime::{Handle, Id, workers},
 };
+use tokio::sync::SetOnce;
 
 #[cfg(not(target_family = "wasm"))]
 use super::spare_thread::SpareThread;
@@ -151,6 +152,8 @@ pub(crate) struct PoolState {
     /// See [`ReadyPool::is_contended`].
     contended_until: Option<Instant>,
     shelves: Vec<ListedShelf>,
+    /// Set while tasks wait until the pool is idle.
+    idle: Option<Arc<SetOnce<()>>>,
 }
 
 /// A *shelf* holds the queue of a thread that runs actors, so that others can take it if a method blocks that thread.
@@ -173,6 +176,10 @@ impl ListedShelf {
 }
 
 impl PoolState {
+    fn is_idle(&self) -> bool {
+        self.rounds == 0 && self.ready.is_empty()
+    }
+
     /// Takes the work from the shelves of threads that have stalled.
     pub(crate) fn clear_shelves(&mut self) {
         for listed in self.shelves.iter().filter(|listed| listed.has_stalled()) {
@@ -213,8 +220,19 @@ impl ReadyPool {
 
     /// Returns `true` if no round runs, and no work waits for one.
     pub(crate) fn is_idle(&self) -> bool {
-        let shared = self.lock();
-        shared.rounds == 0 && shared.ready.is_empty()
+        self.lock().is_idle()
+    }
+
+    /// Waits until the pool has been idle.
+    pub(crate) async fn idle(&self) {
+        let idle = {
+            let mut shared = self.lock();
+            if shared.is_idle() {
+                return;
+            }
+            shared.idle.get_or_insert_default().clone()
+        };
+        idle.wait().await;
     }
 
     /// Takes all work that waits here. Returns `None` if there is none: the caller's round has then ended.
@@ -222,6 +240,7 @@ impl ReadyPool {
         let mut shared = self.lock();
         if shared.ready.is_empty() {
             shared.rounds -= 1;
+            report_if_idle(shared);
             return None;
         }
         self.waiting.store(false, Relaxed);
@@ -265,6 +284,17 @@ impl ReadyPool {
     #[inline]
     pub(crate) fn lock(&self) -> MutexGuard<'_, PoolState> {
         lock(&self.shared)
+    }
+}
+
+/// Releases the lock, and wakes the tasks that wait until the pool is idle, if it is.
+#[inline]
+pub(super) fn report_if_idle(mut shared: MutexGuard<'_, PoolState>) {
+    if shared.is_idle()
+        && let Some(idle) = shared.idle.take()
+    {
+        drop(shared);
+        let _ = idle.set(());
     }
 }
 

@@ -33,7 +33,7 @@ use super::{
     budget::has_budget_remaining,
     inline::begin_to_run,
     next_task::{HeldWakes, free_next_task, note_possible_wake, wake_later},
-    pool::{PoolState, Queue, Ready, ReadyPool, RoundsLook, current_runtime, join, waited},
+    pool::{PoolState, Queue, Ready, ReadyPool, RoundsLook, current_runtime, join, report_if_idle, waited},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
 };
@@ -391,6 +391,9 @@ impl<S: ActorSystem> Drop for Round<S> {
         }
         for work in ready {
             abandon(work);
+        }
+        if self.stage != RoundStage::Over {
+            report_if_idle(self.pool.lock());
         }
     }
 }

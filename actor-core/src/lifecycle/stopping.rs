@@ -1,0 +1,197 @@
+//! Stops actors without losing the work that they have accepted.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::{Arc, Mutex},
+};
+
+use actor_wire::{OnDrop, lock};
+
+use crate::{
+    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal,
+    call::{cancel::Latch, reference::stop_remote, waiting::await_request},
+    cell::Job,
+    system::abilities,
+};
+
+impl<A: ?Sized + Callable> ActorRef<A> {
+    /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
+    ///
+    /// Later calls and messages fail with `ActorStopped`, and so do calls that still wait for their `when` condition. Await the
+    /// result to wait until the actor has ended.
+    ///
+    /// A supervised actor or an entity keeps later calls for its next state, and an actor with clients serves them until they
+    /// have ended. For an entity, the result waits until it is unloaded.
+    ///
+    /// Another node may refuse the request, with the same result as for [`stop`](Self::stop). A node of a version before 0.1.2
+    /// always does.
+    ///
+    /// This is an associated function, so that it hides no method of the actor.
+    ///
+    #[doc = include_str!("../examples/stop_after_queue.md")]
+    pub fn stop_after_queue(this: &Self) -> Termination {
+        let Some(local) = Self::local(this) else {
+            return stop_remote(this.target(), abilities::request_stop_after_queue);
+        };
+        local.erase().stop_after_queue();
+        Termination::after_stop(&local.0)
+    }
+}
+
+impl<S: ActorSystem> AnyLocal<S> {
+    /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
+    pub fn stop_after_queue(&self) {
+        // A server goes on serving its clients, and an actor that returns runs later calls in its next state.
+        let has_clients = self.0.listeners.get().is_some_and(|listeners| listeners.link_state().links.has_clients());
+        if !has_clients {
+            self.0.mailbox.stop_input();
+            if !self.0.may_return() {
+                self.0.mailbox.close();
+            }
+        }
+        // The calls of an entity also wait while it has no state.
+        let has_queue = if self.is_stored() { self.0.is_busy() } else { self.has_work() };
+        if !has_queue {
+            return self.stop();
+        }
+        let me = self.downgrade();
+        self.mark(move || {
+            if let Some(me) = me.0.upgrade() {
+                me.stop();
+            }
+        });
+    }
+
+    /// Waits until a stored actor that was asked to stop has been unloaded. Does not load it again.
+    #[doc(hidden)]
+    pub async fn unloaded(&self) {
+        if self.0.is_busy() {
+            // A state that stops takes no more jobs, so the mark outlasts it.
+            let passed = Arc::<Latch>::default();
+            let reached = passed.clone();
+            self.mark(move || reached.set());
+            await_request(self.0.waits(), passed.wait()).await;
+        }
+    }
+
+    /// Waits until a call that is made now would begin, so that another actor can take it without overtaking earlier ones.
+    #[doc(hidden)]
+    pub async fn next_turn(self) {
+        let keeps_order = self.0.owner().is_none_or(|owner| owner.keeps_order());
+        if keeps_order && self.has_work() {
+            let passed = Arc::<Latch>::default();
+            let reached = passed.clone();
+            self.0.notify(Job::mark_of_turn(&self.0, OnDrop(move || reached.set())));
+            passed.wait().await;
+        }
+    }
+
+    /// Waits until the last call that the actor has accepted is running. Never completes if that call ends at once.
+    #[doc(hidden)]
+    pub async fn last_call_begun(self) {
+        self.0.mailbox.all_begun().await;
+    }
+
+    /// Returns a latch that is set when the calls and messages that the actor has accepted so far have run, or `None` if
+    /// there is nothing to wait for.
+    pub(crate) fn passed(&self) -> Option<Arc<Latch>> {
+        if !self.has_work() {
+            return None;
+        }
+        let passed = Arc::<Latch>::default();
+        let reached = passed.clone();
+        self.mark(move || reached.set());
+        Some(passed)
+    }
+
+    /// Returns `true` if the actor is busy, and has a state that will go on taking jobs.
+    fn has_work(&self) -> bool {
+        self.0.is_busy() && self.takes_jobs()
+    }
+
+    pub(super) fn takes_jobs(&self) -> bool {
+        let is_vacant = self.0.owner().is_some_and(|owner| owner.is_vacant());
+        !is_vacant && !self.0.mailbox.is_stopping() && !self.0.mailbox.has_ended()
+    }
+
+    /// Calls `reached` when the jobs that wait now have left the mailbox. A pending method is polled again.
+    fn mark(&self, reached: impl FnMut() + Send + Sync + 'static) {
+        self.0.notify(Job::mark(OnDrop(reached)));
+        self.0.mailbox.wake_running();
+    }
+}
+
+/// Stops those of `actors` that have a method under `#[on_stop]`, except the supervised ones.
+///
+/// A child stops after its parent, when it has run what the parent's hook has sent. Returns the actors that are stopped at
+/// once, and the children that are stopped later. The caller should not keep the children alive, so that those without other
+/// references end with their parents.
+pub(super) fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec<AnyLocal<S>>; 2] {
+    let families: HashMap<_, _> = actors.iter().filter_map(Family::of).collect();
+    let children: HashSet<_> = families.values().flat_map(|family| &family.children).map(|(id, _)| id).collect();
+    let (later, roots): (Vec<_>, Vec<_>) = actors.iter().cloned().partition(|actor| children.contains(&actor.0.id));
+    let families = Arc::new(Mutex::new(families));
+    for root in &roots {
+        let follows_hook = false;
+        stop_children_later(&families, &root.0.id, follows_hook);
+    }
+    let stopped_at_once: Vec<_> = roots.into_iter().filter(is_stopped_by_system).collect();
+    let stopped_later: Vec<_> = later.into_iter().filter(is_stopped_by_system).collect();
+    for actor in &stopped_at_once {
+        actor.stop();
+    }
+    [stopped_at_once, stopped_later]
+}
+
+/// A parent and its children, none of which this keeps alive.
+struct Family<S: ActorSystem> {
+    system: S,
+    parent: WeakAnyLocal<S>,
+    /// The end of the parent, if it has a stop hook.
+    ended: Option<BoxFuture<'static, Terminated>>,
+    children: Vec<(S::ActorId, WeakAnyLocal<S>)>,
+}
+
+/// Families by the ids of their parents. A parent that has ended no longer knows its children.
+type Families<S> = Arc<Mutex<HashMap<<S as ActorSystem>::ActorId, Family<S>>>>;
+
+impl<S: ActorSystem> Family<S> {
+    /// Returns the parent's id and its family, or `None` if it has no children.
+    fn of(parent: &AnyLocal<S>) -> Option<(S::ActorId, Self)> {
+        let children: Vec<_> =
+            parent.0.children().iter().map(|child| (child.0.id.clone(), child.downgrade())).collect();
+        if children.is_empty() {
+            return None;
+        }
+        let ended: Option<BoxFuture<'static, _>> = if parent.has_on_stop() { Some(parent.0.ended()) } else { None };
+        let family = Self { system: parent.0.system.clone(), parent: parent.downgrade(), ended, children };
+        Some((parent.0.id.clone(), family))
+    }
+}
+
+/// Stops the descendants of `parent` when it has ended. A parent without a stop hook is not stopped. If an ancestor has
+/// a hook (`follows_hook`), such a parent first runs its queue, because it may pass on what that hook has sent.
+fn stop_children_later<S: ActorSystem>(families: &Families<S>, parent: &S::ActorId, follows_hook: bool) {
+    let Some(Family { system, parent, ended, children }) = lock(families).remove(parent) else { return };
+    let families = families.clone();
+    let stop: BoxFuture<'static, ()> = Box::pin(async move {
+        let has_hook = ended.is_some();
+        if let Some(ended) = ended {
+            ended.await;
+        } else if follows_hook && let Some(passed) = parent.upgrade().and_then(|parent| parent.passed()) {
+            passed.wait().await;
+        }
+        for (id, child) in children {
+            stop_children_later(&families, &id, follows_hook || has_hook);
+            if let Some(child) = child.upgrade().filter(is_stopped_by_system) {
+                child.stop_after_queue();
+            }
+        }
+    });
+    drop(system.execute(stop));
+}
+
+/// Returns `true` if a shutdown has to stop this actor in order: it has a stop hook, and no supervisor stops it.
+fn is_stopped_by_system<S: ActorSystem>(actor: &AnyLocal<S>) -> bool {
+    actor.has_on_stop() && !actor.is_supervised()
+}
