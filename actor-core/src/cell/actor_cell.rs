@@ -256,6 +256,16 @@ impl<S: ActorSystem> ActorCell<S> {
         self.rare.as_ref()?.options.call_timeout
     }
 
+    /// Returns the time limit of the actor's start and stop hooks.
+    pub(crate) fn hook_time_max(&self) -> Duration {
+        let settings = self.system.settings();
+        match self.call_timeout() {
+            // Such an actor cannot change the limits of its node.
+            Some(timeout) if settings.is_standalone => timeout.max(settings.hook_time_max),
+            _ => settings.hook_time_max,
+        }
+    }
+
     /// Returns how many calls may run at once, if the actor's options limit that.
     #[inline]
     pub(crate) fn concurrency(&self) -> Option<usize> {

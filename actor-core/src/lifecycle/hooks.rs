@@ -12,11 +12,12 @@ use std::{
 };
 
 use actor_wire::{OnDrop, after, drop_safely, now_or_never};
+use tokio::sync::watch;
 
 use super::{context::panicked_in, tasks::contained};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason,
-    Terminated,
+    Settings, Terminated,
     call::{
         deadline::Expiry,
         enqueue::Stop,
@@ -99,7 +100,8 @@ pub(crate) fn start<A: DistributedActor>() -> Box<Job<A::System>> {
 
 /// Runs the start hook. Returns `false` if the actor could not start; it then ends.
 pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Context<A>) -> bool {
-    let limit = context.system().settings().hook_time_max;
+    let settings = context.system().settings();
+    let limit = context.me.0.upgrade().map_or(settings.hook_time_max, |me| me.hook_time_max());
     let unless_returned = OnDrop(|| {
         if std::thread::panicking() {
             note_start_failure(context, &panicked_in(ON_START));
@@ -114,12 +116,17 @@ pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Cont
         Some(Err(reason)) => reason,
         None => ExitReason::new(
             Exit::StartFailed,
-            format_args!("it did not start within {} ms (see `Limits::hook_time_max`)", limit.as_millis()),
+            format_args!("it did not start within {} ms (see `{}`)", limit.as_millis(), name_of_limit(settings)),
         ),
     };
     note_start_failure(context, &reason);
     context.end(reason);
     false
+}
+
+/// Returns the setting by which the program can give hooks more time.
+fn name_of_limit(settings: &Settings) -> &'static str {
+    if settings.is_standalone { "SpawnOptions::call_timeout" } else { "Limits::hook_time_max" }
 }
 
 /// Records whether the start hook is running. A restarted actor's joins during that hook take over those of its earlier
@@ -142,11 +149,28 @@ pub(crate) struct StopHookRun<S: ActorSystem> {
     actor: Arc<WeakNamed<S>>,
     actor_type: &'static ActorType<S>,
     is_child: bool,
+    limit: Duration,
+    /// Set if a shutdown has to wait longer than for other hooks.
+    _long: Option<watch::Receiver<()>>,
 }
 
 impl<S: ActorSystem> StopHookRun<S> {
     pub(crate) fn of(cell: &ActorCell<S>) -> Self {
-        Self { actor: Arc::new(WeakNamed::of(cell)), actor_type: cell.actor_type, is_child: cell.references.is_child() }
+        let settings = cell.system.settings();
+        let limit = cell.hook_time_max();
+        let long = match &settings.pool {
+            Some(pool) if limit > settings.hook_time_max => {
+                Some(pool.long_hooks.get_or_init(watch::Sender::default).subscribe())
+            }
+            _ => None,
+        };
+        Self {
+            actor: Arc::new(WeakNamed::of(cell)),
+            actor_type: cell.actor_type,
+            is_child: cell.references.is_child(),
+            limit,
+            _long: long,
+        }
     }
 
     /// Runs the hook until `given_up` returns `true`. An actor that could not start skips the hook, unless its type has
@@ -177,12 +201,13 @@ impl<S: ActorSystem> StopHookRun<S> {
             }
             if is_given_up { Poll::Ready(()) } else { polled }
         });
-        let limit = actor.system.settings().hook_time_max;
+        let limit = self.limit;
         if within_limit(&actor.system, limit, guarded).await.is_none() {
             tracing::warn!(
                 target: "distributed_actor",
-                "the method of actor {} under `#[on_stop]` was cut short after `hook_time_max` ({limit:?})",
-                actor.id
+                "the method of actor {} under `#[on_stop]` was cut short after {limit:?} (see `{}`)",
+                actor.id,
+                name_of_limit(actor.system.settings())
             );
         }
         // Dropping an unfinished hook may panic, too.

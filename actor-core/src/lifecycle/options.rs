@@ -103,6 +103,7 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
     ///   `Limits::call_deadline_max`, up to this timeout. The same holds for a method's `#[distributed(timeout = ..)]`.
     /// - A call that a method makes never gets more time than that method has left.
     /// - Calls from other nodes keep the timeout that they have there. Calls that this actor makes are not affected either.
+    /// - A standalone actor also has this time for `#[on_start]` and for `#[on_stop]`, if it is above their 10 s.
     ///
     #[doc = include_str!("../examples/call_timeout.md")]
     #[must_use]

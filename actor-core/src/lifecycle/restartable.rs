@@ -382,7 +382,7 @@ where
     /// time of a call plus that of a hook.
     async fn within_limit<T>(&self, future: impl Future<Output = T>) -> Result<T, ExitReason> {
         let settings = self.cell.system.settings();
-        let limit = settings.call_timeout.saturating_add(settings.hook_time_max);
+        let limit = settings.call_timeout.saturating_add(self.cell.hook_time_max());
         hooks::within_limit(&self.cell.system, limit, future).await.ok_or_else(|| {
             let why = match self.cell.dispatcher() {
                 Some(_) => "its dispatcher was busy for too long",

@@ -232,11 +232,14 @@ impl<S: ActorSystem> Shutdown<S> {
     ///
     /// Returns the deadline, which is later if the messages of hooks need time.
     pub async fn run_hooks(&mut self, steps: &dyn ShutdownSteps<S>, mut deadline: Instant) -> Instant {
-        let hook_time = Self::hook_time(self.0.system.settings());
+        let system = self.0.system.clone();
+        let settings = system.settings();
+        let hook_time = Self::hook_time(settings);
         // All rounds together get the time of the parents' hooks, and that of their children's.
         let hooks_end = later(deadline.max(now()), hook_time.saturating_mul(2));
         for round in 0..END_DEPTH_MAX {
             let hooks = async {
+                await_long_hooks(settings).await;
                 let (mut running, has_waited) = running_actors(steps).await;
                 let mut ends = Vec::new();
                 if round == 0 {
@@ -245,9 +248,9 @@ impl<S: ActorSystem> Shutdown<S> {
                     // An actor that is stopping already was waited for in an earlier round.
                     running.retain(|actor| !actor.is_stopping());
                 }
-                stop_with_hooks(steps, running, ends, deadline, hook_time).await || has_waited
+                stop_with_hooks(steps, running, ends, deadline, settings).await || has_waited
             };
-            let has_run_hooks = until(steps, hooks_end, hooks).await.unwrap_or(true);
+            let has_run_hooks = until_hooks_end(steps, settings, hooks_end, hooks).await.unwrap_or(true);
             if !has_run_hooks {
                 break;
             }
@@ -297,8 +300,9 @@ async fn stop_with_hooks<S: ActorSystem>(
     actors: Vec<AnyLocal<S>>,
     mut ends: Vec<BoxFuture<'static, ()>>,
     deadline: Instant,
-    hook_time: Duration,
+    settings: &Settings,
 ) -> bool {
+    let hook_time = Shutdown::<S>::hook_time(settings);
     let [first, children] = stop_parents_first(&actors);
     let has_hooks = !first.is_empty() || !children.is_empty();
     ends.extend([all_ended(&first), all_ended(&children)]);
@@ -310,13 +314,13 @@ async fn stop_with_hooks<S: ActorSystem>(
         ends.retain_mut(|end| end.as_mut().poll(cx).is_pending());
         if ends.is_empty() { Poll::Ready(()) } else { Poll::Pending }
     });
-    if until(steps, deadline.max(after(hook_time)), ended).await.is_none() {
+    if until_hooks_end(steps, settings, deadline.max(after(hook_time)), ended).await.is_none() {
         // A slow parent does not cost its children their hooks.
         let children: Vec<_> = children.iter().filter_map(WeakAnyLocal::upgrade).collect();
         for child in &children {
             child.stop();
         }
-        until(steps, after(hook_time), all_ended(&children)).await;
+        until_hooks_end(steps, settings, after(hook_time), all_ended(&children)).await;
     }
     has_hooks
 }
@@ -337,6 +341,31 @@ fn all_ended<S: ActorSystem>(actors: &[AnyLocal<S>]) -> BoxFuture<'static, ()> {
             end.await;
         }
     })
+}
+
+/// Waits for `hooks` like [`until`]. The deadline moves while a hook runs whose actor has given it more time.
+async fn until_hooks_end<S: ActorSystem, T>(
+    steps: &dyn ShutdownSteps<S>,
+    settings: &Settings,
+    mut deadline: Instant,
+    hooks: impl Future<Output = T>,
+) -> Option<T> {
+    let mut hooks = pin!(hooks);
+    loop {
+        let output = until(steps, deadline, hooks.as_mut()).await;
+        if output.is_some() || !await_long_hooks(settings).await {
+            return output;
+        }
+        deadline = after(Shutdown::<S>::hook_time(settings));
+    }
+}
+
+/// Waits for the running hooks that have more time than `hook_time_max`. Returns `false` if there are none.
+async fn await_long_hooks(settings: &Settings) -> bool {
+    let hooks = settings.pool.as_ref().and_then(|pool| pool.long_hooks.get());
+    let Some(hooks) = hooks.filter(|hooks| !hooks.is_closed()) else { return false };
+    hooks.closed().await;
+    true
 }
 
 /// Returns the output of `work`, or `None` if the deadline comes first.

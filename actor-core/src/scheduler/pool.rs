@@ -20,7 +20,7 @@ use actor_wire::{
     Instant, lock,
     runtime::{Handle, Id, workers},
 };
-use tokio::sync::SetOnce;
+use tokio::sync::{SetOnce, watch};
 
 #[cfg(not(target_family = "wasm"))]
 use super::spare_thread::SpareThread;
@@ -106,6 +106,8 @@ pub(crate) struct ReadyPool {
     pub(crate) ticker: Ticker,
     /// The replies that methods have delegated, for which a shutdown waits.
     pub(crate) delegated: Delegations,
+    /// Each running stop hook that has more time than `hook_time_max` holds a receiver, so that a shutdown waits for it.
+    pub(crate) long_hooks: OnceLock<watch::Sender<()>>,
     /// The runtime of the system's tasks, once one of them has run actors.
     pub(crate) runtime: OnceLock<PoolRuntime>,
     /// `true` once the system has begun to shut down.
