@@ -9,7 +9,6 @@ pub(crate) mod fingerprint;
 pub(crate) mod moved;
 pub(crate) mod pending_change;
 pub(crate) mod post;
-pub(crate) mod presence;
 pub(crate) mod query;
 pub(crate) mod reminders;
 pub(crate) mod replies;

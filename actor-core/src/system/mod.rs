@@ -18,6 +18,7 @@ pub(crate) mod internals;
 pub(crate) mod local_method;
 pub(crate) mod method;
 pub(crate) mod packed;
+pub(crate) mod presence;
 pub(crate) mod protocol;
 pub(crate) mod settings;
 pub(crate) mod thread_safety;
