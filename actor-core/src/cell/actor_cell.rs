@@ -169,6 +169,11 @@ impl<S: ActorSystem> CellCore<S> {
         waits
     }
 
+    /// Returns `true` while only its children keep the end of a state from being announced.
+    pub(crate) fn awaits_children(&self) -> bool {
+        self.listeners.get().is_some_and(|listeners| listeners.awaits_children.load(Relaxed))
+    }
+
     pub(crate) fn input_calls(&self) -> &InputCalls {
         self.listeners().input_calls.get_or_init(Box::default)
     }
@@ -354,11 +359,6 @@ impl<S: ActorSystem> ActorCell<S> {
         } else if let Some(waits) = self.known_waits() {
             waits.note_change();
         }
-    }
-
-    /// Returns `true` while only its children keep the end of a state from being announced.
-    pub(crate) fn awaits_children(&self) -> bool {
-        self.listeners.get().is_some_and(|listeners| listeners.awaits_children.load(Relaxed))
     }
 
     /// Returns `true` if the actor waits for its next state. A hint, which is cheap for most actors.

@@ -98,8 +98,7 @@ pub(super) async fn await_children<S: ActorSystem>(
 /// The end of a parent, while it waits for its children.
 struct ParentsEnd<'a, S: ActorSystem> {
     parent: &'a CellCore<S>,
-    /// The cells in which calls wait for the next state: the parent's own, and then that of its pool.
-    cells: Vec<Arc<ActorCell<S>>>,
+    cell: Option<Arc<ActorCell<S>>>,
     waits: Arc<Waits>,
     limit: Duration,
     deadline: Instant,
@@ -110,13 +109,11 @@ struct ParentsEnd<'a, S: ActorSystem> {
 impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
     fn begin(parent: &'a CellCore<S>, cell: Option<Arc<ActorCell<S>>>) -> Self {
         let waits = cell.as_ref().map_or_else(|| parent.own_waits(), |cell| cell.waits());
-        let front = cell.as_ref().and_then(|cell| cell.owner()?.front());
         parent.listeners().awaits_children.store(true, Relaxed);
         // A child's stop hook may wait for the parent in a way that is not recorded, as through a channel. The limit is
         // below `hook_time_max`, so that the parent gives up before that hook is cut short.
         let limit = parent.system.settings().hook_time_max / 10 * 9;
-        let cells = cell.into_iter().chain(front).collect();
-        Self { parent, cells, waits, limit, deadline: after(limit), doubt_deadline: None }
+        Self { parent, cell, waits, limit, deadline: after(limit), doubt_deadline: None }
     }
 
     /// Waits until the child has ended, will outlast the parent, or is out of time.
@@ -143,7 +140,7 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
             recorded.get_or_insert_with(|| self.waits.begin(child.core.own_waits(), WaitFor::Child));
             let mut ended = pin!(child.core.listeners().terminated.wait());
             let event = poll_fn(|cx| {
-                let is_killed = self.cells.first().is_some_and(|cell| cell.mailbox.poll_stop_now(cx.waker()));
+                let is_killed = self.cell.as_ref().is_some_and(|cell| cell.mailbox.poll_stop_now(cx.waker()));
                 if is_killed != was_killed || ended.as_mut().poll(cx).is_ready() {
                     return Poll::Ready(());
                 }
@@ -163,8 +160,19 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
         if own_outlook == Outlook::Outlasts || self.parent.is_leaving() {
             return Outlook::Outlasts;
         }
+        let root = self.returning_root();
+        if let Some(root) = &root {
+            changes.listen(&root.waits());
+            if child.core.listeners().returning_root.set(root.me.clone()).is_ok() {
+                of_child.note_change();
+            }
+        }
+        // Such a child finds the cycles through its own children itself.
+        if child.core.awaits_children() {
+            return own_outlook;
+        }
         let reach = Reach::of(&of_child, |_| true);
-        if reach.contains(&self.waits) || self.is_called_by(&reach) {
+        if reach.contains(&self.waits) || root.is_some_and(|root| is_called_by(&root, &reach)) {
             return Outlook::Outlasts;
         }
         let outlook = if reach.may_wait_forever() { Outlook::InDoubt } else { own_outlook };
@@ -172,14 +180,16 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
         outlook
     }
 
-    /// Returns `true` if one of these actors waits for a call in the parent's mailbox, also through other nodes.
-    fn is_called_by(&self, actors: &Reach) -> bool {
-        let mut callers = self.cells.iter().flat_map(|cell| cell.mailbox.callers());
-        callers.any(|caller| caller.waiting_names().any(|name| actors.contains_name(&name)))
+    /// Returns the parent, or the ancestor that waits for it, if calls wait for that actor's next state.
+    fn returning_root(&self) -> Option<Arc<ActorCell<S>>> {
+        match &self.cell {
+            Some(cell) if cell.owner().is_some() => Some(cell.clone()),
+            _ => self.parent.listeners().returning_root.get()?.upgrade(),
+        }
     }
 
     fn was_killed(&self) -> bool {
-        self.cells.first().is_some_and(|cell| cell.mailbox.was_killed())
+        self.cell.as_ref().is_some_and(|cell| cell.mailbox.was_killed())
     }
 
     /// Names the first of the children that have not ended in time.
@@ -210,4 +220,13 @@ impl<S: ActorSystem> Drop for ParentsEnd<'_, S> {
     fn drop(&mut self) {
         self.parent.listeners().awaits_children.store(false, Relaxed);
     }
+}
+
+/// Returns `true` if one of `actors` waits for a call that is queued for `cell` or for its pool, also through other nodes.
+fn is_called_by<S: ActorSystem>(cell: &ActorCell<S>, actors: &Reach) -> bool {
+    let mut callers = cell.mailbox.callers();
+    if let Some(front) = cell.owner().and_then(|owner| owner.front()) {
+        callers.extend(front.mailbox.callers());
+    }
+    callers.iter().any(|caller| caller.waiting_names().any(|name| actors.contains_name(&name)))
 }

@@ -14,7 +14,7 @@ use super::link::{ActorEnd, LinkKind};
 use crate::{
     ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
     call::{cancel::CancelOnDrop, waits::Waits},
-    cell::{caller_polled::CallerSlot, input_calls::InputCalls, overload::Overload},
+    cell::{ActorCell, caller_polled::CallerSlot, input_calls::InputCalls, overload::Overload},
     scheduler::delegations::Delegations,
     system::SharedContext,
 };
@@ -33,6 +33,8 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) waits: OnceLock<Arc<Waits>>,
     /// `true` while only its children keep the actor's end from being announced.
     pub(crate) awaits_children: AtomicBool,
+    /// The ancestor that waits for this child's end, if calls wait for that ancestor's next state.
+    pub(crate) returning_root: OnceLock<Weak<ActorCell<S>>>,
     /// Set by a [`shutdown`](crate::shutdown). Its system may share its settings with others, so it marks each actor.
     pub(crate) is_leaving: AtomicBool,
     /// The replies that the actor has delegated, if its system has no pool.
@@ -249,6 +251,7 @@ impl<S: ActorSystem> Default for EndListeners<S> {
             caller_slot: OnceLock::new(),
             waits: OnceLock::new(),
             awaits_children: AtomicBool::new(false),
+            returning_root: OnceLock::new(),
             is_leaving: AtomicBool::new(false),
             overload: OnceLock::new(),
             delegations: OnceLock::new(),

@@ -6,6 +6,7 @@
 
 mod interleaving;
 mod order;
+mod references;
 mod room;
 mod stop;
 mod wakes;
