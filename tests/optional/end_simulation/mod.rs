@@ -1,13 +1,14 @@
 //! A seeded simulation that draws an actor from all kinds, and ends it in one of all ways.
 //!
 //! `plan.rs` draws a run, `subjects.rs` has its actors, `books.rs` counts what they own and do, and `run.rs` ends them.
-//! `family/` does the same for actors with children, and for two ends at once.
+//! `family/` does the same for actors with children, and for two ends at once. `waits/` draws what an end waits for.
 
 mod books;
 mod family;
 mod plan;
 mod run;
 mod subjects;
+mod waits;
 
 use std::fmt::Debug;
 
@@ -52,4 +53,14 @@ fn a_family_is_gone_when_any_of_its_ends_returns_on_one_thread() {
 #[test]
 fn a_family_is_gone_when_any_of_its_ends_returns_on_four_threads() {
     simulate(1500, true, family::Plan::draw, family::run);
+}
+
+#[test]
+fn an_end_waits_for_what_ends_with_it_and_not_for_what_waits_for_it_on_one_thread() {
+    simulate(5000, false, waits::Plan::draw, waits::run);
+}
+
+#[test]
+fn an_end_waits_for_what_ends_with_it_and_not_for_what_waits_for_it_on_four_threads() {
+    simulate(300, true, waits::Plan::draw, waits::run);
 }

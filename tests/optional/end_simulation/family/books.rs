@@ -29,7 +29,7 @@ struct State {
     is_root: bool,
     is_dropped: bool,
     owes_hook: bool,
-    /// `true` if its hook waits for the root, or has done so for long. Its ancestors may then end without it.
+    /// `true` if its hook waits for the root, or has waited for its next state. Its ancestors may then end without it.
     is_blocked: bool,
 }
 

@@ -1,10 +1,10 @@
 //! The actors of a run.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use distributed_actor::{ActorRef, Context, DistributedActor, Node, distributed_actor};
 use futures::{FutureExt, future::BoxFuture};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::{
     books::{Books, Port},
@@ -13,8 +13,6 @@ use super::{
 
 /// The generation of an actor that a hook spawns. It has no children, and its hook only takes time.
 const LAST: usize = usize::MAX;
-/// An end does not wait for a child whose call has been queued for this long.
-const BLOCKED_MIN: Duration = Duration::from_millis(100);
 
 /// What a run does with a member of either type.
 pub(super) trait Member: DistributedActor<System = Node> + Default + Clone {
@@ -29,7 +27,8 @@ pub(super) struct State {
     generation: usize,
     /// A root opens its port when it starts.
     port: Option<Arc<Port>>,
-    call_root: Option<Arc<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>>,
+    /// Returns the family of the root that has answered.
+    call_root: Option<Arc<dyn Fn() -> BoxFuture<'static, Option<usize>> + Send + Sync>>,
 }
 
 impl State {
@@ -52,7 +51,7 @@ impl State {
         match doing {
             Doing::Method => B::begin_work(&child),
             Doing::Stopping => drop(ActorRef::stop_after_queue(&child)),
-            Doing::Nothing | Doing::Timer => {}
+            Doing::Nothing | Doing::Timer | Doing::SendsToItself => {}
         }
     }
 
@@ -65,10 +64,9 @@ impl State {
             Some(Hook::SpawnsChild) => drop(ctx.spawn(last(port.family))),
             Some(Hook::SpawnsStranger) => drop(ctx.system().spawn(last(None))),
             Some(Hook::CallsRoot) if self.generation > 0 => {
-                let began = Instant::now();
                 port.set_blocked(true);
-                self.call_root.as_ref().unwrap()().await;
-                port.set_blocked(began.elapsed() >= BLOCKED_MIN);
+                let answered = self.call_root.as_ref().unwrap()().await;
+                port.set_blocked(books.plan.keeps_calls() && answered != port.family);
             }
             _ => {}
         }
@@ -91,9 +89,7 @@ macro_rules! member {
                 self.0.call_root.get_or_insert(Arc::new(move || {
                     let root = me.upgrade();
                     Box::pin(async move {
-                        if let Some(root) = root {
-                            let _ = root.ping().await;
-                        }
+                        root?.family().await.ok()?
                     })
                 }));
                 self.0.start(ctx);
@@ -102,10 +98,23 @@ macro_rules! member {
                 if self.0.generation > 0 && doing == Some(Doing::Timer) {
                     drop(ctx.call_every(plan.time(2), |me| me.work()));
                 }
+                if self.0.generation > 0 && doing == Some(Doing::SendsToItself) {
+                    let _ = ctx.actor_ref().step().send();
+                }
             }
 
             #[distributed]
-            fn ping(&mut self) {}
+            fn family(&mut self) -> Option<usize> {
+                self.0.port.as_ref()?.family
+            }
+
+            #[distributed]
+            async fn step(&mut self, #[ctx] ctx: &Context<Self>) {
+                sleep(ctx.get::<Arc<Books>>().plan.time(1)).await;
+                if !ctx.is_stopping() {
+                    let _ = ctx.actor_ref().step().send();
+                }
+            }
 
             #[distributed]
             async fn work(&mut self, #[ctx] ctx: &Context<Self>) {

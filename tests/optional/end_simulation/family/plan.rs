@@ -58,6 +58,7 @@ pub(super) enum Doing {
     Method,
     Timer,
     Stopping,
+    SendsToItself,
 }
 
 /// What another node does with the root.
@@ -90,7 +91,10 @@ impl Plan {
         let generations = [(); 3].map(|()| Generation {
             count: one_of(random, &[0, 1, 1, 2]),
             hook: if random.below(3) == 0 { None } else { Some(one_of(random, &hooks)) },
-            doing: one_of(random, &[Doing::Nothing, Doing::Nothing, Doing::Method, Doing::Timer, Doing::Stopping]),
+            doing: one_of(
+                random,
+                &[Doing::Nothing, Doing::Nothing, Doing::Method, Doing::Timer, Doing::Stopping, Doing::SendsToItself],
+            ),
         });
         let ends = [Stop, Kill, Panic, Release, Shutdown, Shutdown, Close];
         let first = one_of(random, &ends);
@@ -119,6 +123,11 @@ impl Plan {
 
     pub(super) fn is_supervised(&self) -> bool {
         matches!(self.kind, Kind::Supervised | Kind::SupervisedPool)
+    }
+
+    /// Returns `true` if calls wait in the mailbox of a root whose state has ended.
+    pub(super) fn keeps_calls(&self) -> bool {
+        !matches!(self.kind, Kind::Plain | Kind::OnDispatcher | Kind::Cloned)
     }
 
     pub(super) fn has(&self, end: End) -> bool {
