@@ -150,8 +150,7 @@ impl<A: ?Sized + Callable> Context<A> {
     /// `#[on_stop]`. To end a child that is kept alive, [`link`](Self::link) to it, and stop it under `#[on_stop]`.
     ///
     /// The parent's end, and so its restart, waits for a child that ends, for at most nine tenths of `hook_time_max` (9 s). It
-    /// stops waiting if the child has waited 0.1 s for a queued call, a call to another node or the end of a local actor. So a
-    /// child can call the next state of its parent.
+    /// never waits for a child that is known to wait for it. So a child can call the next state of its parent.
     ///
     /// When the node shuts down, the child serves its parent's method under `#[on_stop]`, and stops afterwards.
     ///
