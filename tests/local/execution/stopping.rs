@@ -7,9 +7,11 @@ use distributed_actor::{ActorRef, Node, Outcome, Overflow, SpawnOptions, SystemE
 use tokio::time::{Instant, sleep};
 
 use super::{
+    giving_up::Lines,
     probe::{Begin, Hooked, Log, Probe, Script, Scripted},
     scenarios::{numbers, slowly},
 };
+use crate::isolated::isolated_in_virtual_time;
 
 const MILLI: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
@@ -199,4 +201,25 @@ async fn what_comes_after_the_request_to_stop_evicts_nothing() {
     (0..10).for_each(|_| drop(probe.plain(log.noting("after")).send().unwrap_err()));
     assert_eq!(stopped.await, Terminated::Stopped);
     assert_eq!((log.entries(), node.dead_letters()), (numbers(5), 0));
+}
+
+#[test]
+fn a_warning_names_the_child_that_its_parent_has_waited_for_in_vain() {
+    isolated_in_virtual_time(async {
+        let lines = Lines::default();
+        let writer = lines.clone();
+        tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(move || writer.clone()).init();
+        let node = node().await;
+        let parent = node.spawn(Hooked { at_stop: Script::of(async {}), _next: None });
+        let bear = async || parent.begin(Begin::Child(Script::of(async {}))).await.unwrap().unwrap();
+        let _kept = bear().await;
+        let stuck: ActorRef<dyn Scripted> = bear().await.into();
+        stuck.waits_too(Script::of(std::future::pending::<()>())).send().unwrap();
+        let name = format!("its child {stuck} (");
+        drop(stuck);
+        parent.stop().await;
+        let text = String::from_utf8(lines.0.lock().unwrap().clone()).unwrap();
+        assert_eq!(text.lines().count(), 1, "{text}");
+        assert!(text.contains(&name) && text.contains("Hooked`),") && text.contains("is_stopping"), "{text}");
+    });
 }
