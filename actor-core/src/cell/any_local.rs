@@ -261,6 +261,15 @@ impl<S: ActorSystem> WeakAnyLocal<S> {
         Some(AnyLocal(Counted::new(self.0.upgrade()?)))
     }
 
+    /// Stops these actors like [`AnyLocal::stop_now`]. None of them ends in order meanwhile, or seems to be in use.
+    #[doc(hidden)]
+    pub fn stop_all_now(actors: &[Self]) {
+        let cells: Vec<_> = actors.iter().filter_map(|actor| actor.0.upgrade()).collect();
+        for cell in cells {
+            cell.stop_itself(Stop::Now);
+        }
+    }
+
     /// Lets a tool look at the actor, unless it is gone. Unlike after an `upgrade`, the actor does not seem to be in use.
     #[doc(hidden)]
     pub fn visit<R>(&self, look: impl FnOnce(&AnyLocal<S>) -> R) -> Option<R> {

@@ -11,8 +11,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, CallScope, Ending, Shutdown, ShutdownSteps, await_ready_work, await_stopped,
-    in_method, later,
+    ActorId, AnyLocal, BoxFuture, CallScope, Ending, Shutdown, ShutdownSteps, WeakAnyLocal, await_ready_work,
+    await_stopped, in_method, later,
 };
 use actor_wire::{
     Instant, now,
@@ -259,9 +259,8 @@ impl Inner {
         }
         self.kept.close();
         self.lent.close();
-        for actor in self.actors.all() {
-            actor.stop_now();
-        }
+        let actors: Vec<_> = self.actors.steps().flatten().map(|(_, actor)| actor).collect();
+        WeakAnyLocal::stop_all_now(&actors);
         self.peers.close()
     }
 }
