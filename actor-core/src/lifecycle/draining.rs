@@ -16,9 +16,9 @@ use crate::{
 
 /// To which depth a drain follows any work. Without a limit, it would never end while actors keep each other busy, or tasks keep
 /// calling them.
-const DEPTH_MAX: u32 = 32;
+const DEPTH_MAX: usize = 32;
 /// To which depth it follows work within `QUICK_TIME`, such as a batch that an actor works off by messages to itself.
-const QUICK_DEPTH_MAX: u32 = 4096;
+const QUICK_DEPTH_MAX: usize = 4096;
 const QUICK_TIME: Duration = Duration::from_secs(1);
 
 /// Returns all actors of a system.
@@ -65,8 +65,9 @@ impl<S: ActorSystem> Drain<S> {
             for mark in &level.marks {
                 mark.wait().await;
             }
-            // At first, a restless actor may also have new work, which it sends on.
-            if level.places.is_empty() || (depth > 0 && level.places.is_subset(&self.restless)) {
+            // New work may pass through each restless place once.
+            let is_only_restless = depth >= self.restless.len() && level.places.is_subset(&self.restless);
+            if level.places.is_empty() || is_only_restless {
                 return;
             }
             if depth >= DEPTH_MAX / 2 {

@@ -239,7 +239,6 @@ impl<S: ActorSystem> Shutdown<S> {
         let hooks_end = later(deadline.max(now()), hook_time.saturating_mul(2));
         for round in 0..END_DEPTH_MAX {
             let hooks = async {
-                await_long_hooks(settings).await;
                 let (mut running, has_waited) = running_actors(steps).await;
                 let mut ends = Vec::new();
                 if round == 0 {
@@ -248,7 +247,10 @@ impl<S: ActorSystem> Shutdown<S> {
                     // An actor that is stopping already was waited for in an earlier round.
                     running.retain(|actor| !actor.is_stopping());
                 }
-                stop_with_hooks(steps, running, ends, deadline, settings).await || has_waited
+                let has_stopped = stop_with_hooks(steps, running, ends, deadline, settings).await;
+                // Those of actors without references are left.
+                let has_long_hooks = await_long_hooks(settings).await;
+                has_waited || has_stopped || has_long_hooks
             };
             let has_run_hooks = until_hooks_end(steps, settings, hooks_end, hooks).await.unwrap_or(true);
             if !has_run_hooks {

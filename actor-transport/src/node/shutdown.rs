@@ -78,7 +78,7 @@ impl Inner {
     }
 
     /// Returns `true` if this thread runs a method of one of this node's actors, or one that such a method waits for.
-    fn is_called_by_own_actor(&self) -> bool {
+    pub(super) fn is_called_by_own_actor(&self) -> bool {
         let is_own = |id: ActorId| id.node() == self.id || self.extensions.route(&id).is_some();
         let chain = CallScope::current().map(|scope| scope.to_links()).unwrap_or_default();
         // Hooks and plain `fn`s have no chain. They count as the node's own.

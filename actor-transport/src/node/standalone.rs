@@ -1,4 +1,4 @@
-//! The nodes of standalone actors: at most one for each runtime, which exists as long as it is in use.
+//! The nodes of standalone actors: at most one running node for each runtime, which exists as long as it is in use.
 //!
 //! Dropping a handle does not close such a node. Its actors keep it in memory, and it is dropped with the last of them.
 //!
@@ -42,21 +42,29 @@ pub(super) struct Standalone {
 pub(crate) fn current(start: fn(Option<OwnRuntime>) -> Arc<Inner>) -> Node {
     let runtime = Handle::current().id();
     // Declared first, so that it is dropped after the lock is released: dropping a node takes that lock.
-    let known;
+    let known: Vec<_>;
     let mut nodes = lock(&NODES);
-    known = nodes.running.iter().find(|(id, _)| *id == runtime).and_then(|(_, node)| node.upgrade());
-    if let Some(inner) = known.as_ref().filter(|inner| inner.stage() == NodeStage::Running) {
+    known = nodes.running.iter().filter(|(id, _)| *id == runtime).filter_map(|(_, node)| node.upgrade()).collect();
+    if let Some(inner) = known.iter().find(|inner| takes_new_actor(inner)) {
         return Node::without_guard(inner.clone());
     }
     let earlier = nodes.latest.filter(|(id, _)| *id == runtime);
     let has_timers = earlier.map_or_else(has_timers, |(_, has_timers)| has_timers);
     let inner = start(if has_timers { None } else { OwnRuntime::for_timers() });
     nodes.latest = Some((runtime, has_timers));
-    nodes.running.retain(|(id, _)| *id != runtime);
     nodes.running.push((runtime, Arc::downgrade(&inner)));
     drop(nodes);
     inner.standalone.get_or_init(|| Standalone::of(&inner, earlier.is_some()));
     Node::without_guard(inner)
+}
+
+fn takes_new_actor(node: &Inner) -> bool {
+    match node.stage() {
+        NodeStage::Running => true,
+        // A stop hook may be the first to use a library, whose actor the shutdown then has to wait for.
+        NodeStage::Draining => node.is_called_by_own_actor(),
+        NodeStage::Closed => false,
+    }
 }
 
 /// Returns `true` if the current runtime has a time driver. tokio reveals that only by a panic.

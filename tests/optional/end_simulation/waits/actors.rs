@@ -112,11 +112,11 @@ pub(super) struct Library {
 #[distributed_actor]
 impl Library {
     #[distributed]
-    pub(super) async fn write(&mut self) {
+    pub(super) async fn write(&mut self, rows: usize) {
         sleep(self.time).await;
         match &self.next {
-            Some(next) => next.write().send().unwrap(),
-            None => self.rows.add(),
+            Some(next) => drop(next.write(rows).send()),
+            None => (0..rows).for_each(|_| self.rows.add()),
         }
     }
 }

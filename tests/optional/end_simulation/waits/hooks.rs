@@ -30,10 +30,20 @@ pub(super) async fn write_through_library(plan: Plan, random: &mut Random) {
     if !plan.has_threads && random.below(2) == 0 {
         standalone::spawn(Puppet::default()).send_to_itself(50 * MS).send().unwrap();
     }
+    if !plan.has_threads && random.below(3) == 0 {
+        let busy = library.clone();
+        tokio::spawn(async move { while busy.write(0).await.is_ok() {} });
+    }
     let is_one_way = random.below(2) == 0;
+    let is_lazy = random.below(3) == 0;
     let write = async move {
         sleep(5 * MS).await;
-        if is_one_way { library.write().send().unwrap() } else { library.write().await.unwrap() }
+        let library = if is_lazy {
+            standalone::spawn(Library { next: Some(library), rows: Count::default(), time: 2 * MS })
+        } else {
+            library
+        };
+        if is_one_way { library.write(1).send().unwrap() } else { library.write(1).await.unwrap() }
     };
     writer.run_at_stop(write.boxed()).await.unwrap();
     node.shutdown().await;
