@@ -91,7 +91,7 @@ pub use self::{
         inherited::Inherited,
         peer::PeerProcess,
         start_joins::StartJoins,
-        waiting::{await_end, await_request},
+        wait_recording::{await_end, await_request},
         waits::Waits,
     },
     cell::{

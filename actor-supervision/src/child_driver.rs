@@ -62,7 +62,7 @@ pub(crate) trait ChildDriver<S>: Send {
         None
     }
 
-    /// Notes for which supervisor calls wait while the child is down.
+    /// Names the supervisor that restarts the actor. Its queued calls wait for that supervisor while it is down.
     fn set_supervisor(&self, _supervisor: &Arc<Waits>) {}
 
     /// Makes calls fail until the child has a new state. Called while it has none.

@@ -37,7 +37,7 @@ pub(crate) mod stream_arguments;
 pub(crate) mod target;
 pub(crate) mod trace;
 mod unawaited;
-pub(crate) mod waiting;
+pub(crate) mod wait_recording;
 pub(crate) mod waits;
 pub(crate) mod when_local;
 

@@ -21,6 +21,7 @@ use super::{
     result_to::Receiver,
     spans::{note_failure, note_thrown, span_of_caller},
     target::Callee,
+    wait_recording::{keep_wait, record_remote_wait},
 };
 use crate::{
     ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, SystemError, SystemFailure,
@@ -179,9 +180,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             self.options.reopen_for_stream(system, &mut header);
         }
         let entered = self.options.remote_span().map(Span::enter);
+        let wait = header.parent.as_ref().and_then(record_remote_wait);
         let reply = limit_call(system, header.timeout, self.call.send(system, id, encoder, header, cx.waker()));
         drop(entered);
-        let has_waker = self.reply.insert(reply).has_waker();
+        let has_waker = self.reply.insert(keep_wait(reply, wait)).has_waker();
         if has_waker { Poll::Pending } else { self.poll_waiting(cx) }
     }
 

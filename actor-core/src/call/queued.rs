@@ -20,7 +20,7 @@ use super::{
     parts::CallParts,
     reply_cell::{ReplyCell, ReplyReceiver, Waited},
     result_to::{Receiver, ResultCell},
-    waiting::record_wait,
+    wait_recording::record_wait,
     waits::{Turn, Wait, WaitFor, Waits},
 };
 use crate::{
@@ -177,7 +177,7 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     /// Records the wait, if an actor makes this call and it is still queued.
     #[cold]
     fn note_wait(&mut self) {
-        // A plain actor that was idle begins the call next.
+        // Without a ticket, the call has found its actor idle. Only a condition or an owner can then hold it up.
         let may_be_held_up = self.ticket.is_some() || self.actor.rare.is_some();
         if self.wait.is_some() || !may_be_held_up || !self.reply.cell.is_queued() {
             return;
@@ -256,6 +256,18 @@ struct QueuedTurn<S: ActorSystem> {
 impl<S: ActorSystem> Turn for QueuedTurn<S> {
     fn has_come(&self) -> bool {
         self.reply.upgrade().is_none_or(|reply| !reply.is_queued())
+    }
+
+    fn is_set_aside(&self) -> bool {
+        let Some(callee) = self.callee.upgrade() else { return false };
+        let Some(reply) = self.reply.upgrade() else { return false };
+        callee.mailbox.holds_aside(|job| job.replies_to(&*reply))
+    }
+
+    fn workers(&self) -> usize {
+        let Some(callee) = self.callee.upgrade() else { return 0 };
+        let workers = callee.owner().map_or(1, |owner| owner.workers());
+        workers.min(callee.concurrency().unwrap_or(usize::MAX))
     }
 
     fn restarter(&self) -> Option<Arc<Waits>> {

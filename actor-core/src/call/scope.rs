@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent};
 
-/// The method's name for a stop hook in a chain of calls.
+/// The method's name for a stop hook in a chain of calls. A chain has no other field for that on the wire.
 const STOP_HOOK: &str = "#[on_stop]";
 
 /// A running call, with the chain of calls that led to it.
@@ -52,6 +52,10 @@ pub(crate) trait Named: Send + Sync {
 
     /// Reports that a one-way message to the actor has failed.
     fn report_failure(&self, _: &'static MethodInfo, _: SystemError) {}
+
+    fn is_child(&self) -> bool {
+        false
+    }
 
     /// Returns what the actor waits for.
     fn waits(&self) -> Option<Arc<Waits>> {
@@ -343,6 +347,13 @@ impl CallScope {
             ActorName::Here(actor) => actor.waits(),
             ActorName::Elsewhere(_) => None,
         })
+    }
+
+    /// Returns `true` if a child actor waits for this call, and the stop hook of none does.
+    pub(super) fn is_for_method_of_child(&self) -> bool {
+        let of_children =
+            self.waiting_scopes().filter(|scope| matches!(&scope.0.actor, ActorName::Here(actor) if actor.is_child()));
+        of_children.last().is_some_and(Self::is_call)
     }
 
     /// Returns the ids of all actors that wait for this call, including the one that runs it.

@@ -1,6 +1,6 @@
 //! What each actor and supervisor is known to wait for, so that an end never waits for something that waits for it.
 //!
-//! The waits form a graph. Queued calls and waits for an end add to it (`waiting.rs`). A parent follows it from the child
+//! The waits form a graph. Queued calls and waits for an end add to it (`wait_recording.rs`). A parent follows it from the child
 //! that it waits for (`cell/children.rs`), and so does a supervisor.
 
 use std::{
@@ -13,7 +13,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_wire::lock;
+use actor_wire::{Instant, lock, now};
 use tokio::sync::{Notify, futures::OwnedNotified};
 
 use crate::tidy_list::push_and_tidy;
@@ -32,8 +32,17 @@ pub struct Waits {
 pub(crate) struct Wait {
     pub(super) other: Arc<Waits>,
     pub(super) awaited: WaitFor,
+    pub(super) since: Instant,
     /// Returns `false` for an actor in the chain of calls that has given up its call since.
     pub(super) holds_up: Box<dyn Fn(&Waits) -> bool + Send + Sync>,
+}
+
+impl Wait {
+    /// Returns `true` for a call of a pool in which some worker waits for no other actor.
+    fn can_pass_waiting_workers(&self) -> bool {
+        let WaitFor::Turn(turn) = &self.awaited else { return false };
+        turn.workers() > 1 && self.other.current().len() < turn.workers()
+    }
 }
 
 pub(crate) enum WaitFor {
@@ -43,6 +52,8 @@ pub(crate) enum WaitFor {
     Request,
     /// The other's end, which may never come. The function returns `true` once that has begun.
     End(Box<dyn Fn() -> bool + Send + Sync>),
+    /// The reply of another node, whose waits are unknown here.
+    Reply,
     /// The end of a child. The parent gives this wait up if it closes a cycle.
     Child,
 }
@@ -50,6 +61,10 @@ pub(crate) enum WaitFor {
 /// The turn of a queued call.
 pub(crate) trait Turn: Send + Sync {
     fn has_come(&self) -> bool;
+    /// Returns `true` if the call waits for the condition of its method.
+    fn is_set_aside(&self) -> bool;
+    /// Returns how many workers of the callee could take the call.
+    fn workers(&self) -> usize;
     /// Returns the callee's supervisor, if that has to restart it first.
     fn restarter(&self) -> Option<Arc<Waits>>;
     /// Fails the call as not executed.
@@ -85,7 +100,7 @@ impl Waits {
 
     /// Records a wait that belongs to no chain of calls.
     pub(crate) fn begin(&self, other: Arc<Self>, awaited: WaitFor) -> Arc<Wait> {
-        let wait = Arc::new(Wait { other, awaited, holds_up: Box::new(|_| true) });
+        let wait = Arc::new(Wait { other, awaited, since: now(), holds_up: Box::new(|_| true) });
         self.add(&wait);
         wait
     }
@@ -98,6 +113,17 @@ impl Waits {
     /// Wakes the ends that depend on this actor.
     pub(crate) fn note_change(&self) {
         self.changed.notify_waiters();
+    }
+
+    /// Returns since when the actor waits for something that may never happen.
+    pub(crate) fn open_ended_since(&self) -> Option<Instant> {
+        let is_open_ended = |wait: &Arc<Wait>| match &wait.awaited {
+            WaitFor::Turn(turn) => turn.is_set_aside(),
+            WaitFor::End(has_begun) => !has_begun(),
+            WaitFor::Reply => true,
+            WaitFor::Request | WaitFor::Child => false,
+        };
+        self.current().into_iter().filter(is_open_ended).map(|wait| wait.since).min()
     }
 
     /// Returns the waits that hold this actor up now.
@@ -138,7 +164,11 @@ impl Reach {
             for wait in member.current().into_iter().filter(|wait| follows(&wait.awaited)) {
                 // Listen before looking, so that no change is missed.
                 reach.changes.listen(&wait.other);
-                unvisited.push(wait.other.clone());
+                if wait.can_pass_waiting_workers() {
+                    reach.members.push(wait.other.clone());
+                } else {
+                    unvisited.push(wait.other.clone());
+                }
                 if let WaitFor::Turn(turn) = &wait.awaited
                     && let Some(restarter) = turn.restarter()
                 {
@@ -158,11 +188,6 @@ impl Reach {
 
     pub(crate) fn contains_name(&self, name: &str) -> bool {
         self.members.iter().any(|member| member.name.get().is_some_and(|known| known == name))
-    }
-
-    /// Returns `true` if one of the waits is for an end that has not begun.
-    pub(crate) fn may_wait_forever(&self) -> bool {
-        self.waits.iter().any(|wait| matches!(&wait.awaited, WaitFor::End(has_begun) if !has_begun()))
     }
 }
 

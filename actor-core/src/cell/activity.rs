@@ -535,6 +535,7 @@ impl<S: ActorSystem> ActorCell<S> {
             let error = if self.mailbox.has_ended() { self.stopped() } else { SystemError::Overloaded { what } };
             self.refuse(refused, error);
         }
+        self.wake_ends();
     }
 
     /// Returns `true` if calls of this method wait for a condition.

@@ -23,7 +23,7 @@ use crate::{
         enqueue::Stop,
         frame::PanicText,
         parts::Purpose,
-        waiting::record_wait,
+        wait_recording::record_wait,
         waits::{WaitFor, Waits},
     },
     lifecycle::{

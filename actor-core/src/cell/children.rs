@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{Instant, after, now};
+use actor_wire::{Instant, later, now};
 
 use super::{ActorCell, CellCore, references::Fate};
 use crate::{
@@ -21,7 +21,7 @@ use crate::{
     lifecycle::hooks::within_limit,
 };
 
-/// Time for children whose end is [in doubt](Outlook::InDoubt).
+/// Replaces the usual limit where the runtime cannot know whether a child will ever end.
 const DOUBT_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// A child that its parent no longer keeps alive.
@@ -29,17 +29,7 @@ pub(super) struct Child<S: ActorSystem> {
     pub(super) cell: Weak<ActorCell<S>>,
     core: CellCore<S>,
     type_name: &'static str,
-}
-
-/// Whether a child will end before its parent.
-#[derive(Clone, Copy, PartialEq)]
-enum Outlook {
-    Ends,
-    /// Its references may be momentary, or it watches an actor that is not ending. Or its parent was killed, perhaps because
-    /// it hung in a method of this child.
-    InDoubt,
-    /// It lives on, or waits for the parent.
-    Outlasts,
+    hook_time_max: Duration,
 }
 
 impl<S: ActorSystem> Child<S> {
@@ -47,23 +37,16 @@ impl<S: ActorSystem> Child<S> {
     pub(super) fn release(child: AnyLocal<S>) -> Self {
         let cell = &child.0;
         cell.report_fate(cell.references.ask_for_fate());
-        Self { cell: cell.me.clone(), core: cell.shared_core(), type_name: child.type_name() }
+        Self {
+            cell: cell.me.clone(),
+            core: cell.shared_core(),
+            type_name: child.type_name(),
+            hook_time_max: cell.hook_time_max(),
+        }
     }
 
     fn has_ended(&self) -> bool {
         self.core.listeners().terminated.initialized()
-    }
-
-    /// Returns the outlook, apart from what the child waits for.
-    fn own_outlook(&self, is_parent_killed: bool) -> Outlook {
-        let Some(cell) = self.cell.upgrade().filter(|cell| !cell.mailbox.has_ended()) else { return Outlook::Ends };
-        let is_stopping = !cell.mailbox.takes_input();
-        match cell.references.fate() {
-            Fate::Kept if !is_stopping => Outlook::Outlasts,
-            Fate::Undecided | Fate::Revived if !is_stopping => Outlook::InDoubt,
-            _ if is_parent_killed => Outlook::InDoubt,
-            _ => Outlook::Ends,
-        }
     }
 }
 
@@ -100,20 +83,16 @@ struct ParentsEnd<'a, S: ActorSystem> {
     parent: &'a CellCore<S>,
     cell: Option<Arc<ActorCell<S>>>,
     waits: Arc<Waits>,
-    limit: Duration,
-    deadline: Instant,
-    /// Set while the parent waits only for children whose end is in doubt.
-    doubt_deadline: Option<Instant>,
+    began: Instant,
+    /// Since when the parent has waited for children whose references may be momentary. Each child that ends resets it.
+    undecided_since: Option<Instant>,
 }
 
 impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
     fn begin(parent: &'a CellCore<S>, cell: Option<Arc<ActorCell<S>>>) -> Self {
         let waits = cell.as_ref().map_or_else(|| parent.own_waits(), |cell| cell.waits());
         parent.listeners().awaits_children.store(true, Relaxed);
-        // A child's stop hook may wait for the parent in a way that is not recorded, as through a channel. The limit is
-        // below `hook_time_max`, so that the parent gives up before that hook is cut short.
-        let limit = parent.system.settings().hook_time_max / 10 * 9;
-        Self { parent, cell, waits, limit, deadline: after(limit), doubt_deadline: None }
+        Self { parent, cell, waits, began: now(), undecided_since: None }
     }
 
     /// Waits until the child has ended, will outlast the parent, or is out of time.
@@ -125,15 +104,8 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
         while !child.has_ended() {
             let mut changes = Changes::default();
             let was_killed = self.was_killed();
-            let deadline = match self.outlook(child, &mut changes) {
-                Outlook::Outlasts => return,
-                Outlook::InDoubt => *self.doubt_deadline.get_or_insert_with(|| after(DOUBT_TIME_MAX)),
-                Outlook::Ends => {
-                    self.doubt_deadline = None;
-                    self.deadline
-                }
-            };
-            let time = deadline.min(self.deadline).saturating_duration_since(now());
+            let Some(deadline) = self.deadline(child, &mut changes) else { return };
+            let time = deadline.saturating_duration_since(now());
             if time.is_zero() {
                 return;
             }
@@ -147,19 +119,58 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
                 changes.poll(cx)
             });
             within_limit(&self.parent.system, time, event).await;
+            if child.has_ended() {
+                self.undecided_since = None;
+            }
         }
     }
 
-    /// Returns the child's outlook, and lets `changes` listen for what may change it.
-    fn outlook(&self, child: &Child<S>, changes: &mut Changes) -> Outlook {
+    /// Returns until when the parent waits for the child, if it does. Lets `changes` listen for what may change that.
+    fn deadline(&mut self, child: &Child<S>, changes: &mut Changes) -> Option<Instant> {
         let of_child = child.core.own_waits();
         changes.listen(&of_child);
         changes.listen(&self.waits);
-        let own_outlook = child.own_outlook(self.was_killed());
         // A shutdown waits for all actors itself. A supervisor would add up the times of its children's children.
-        if own_outlook == Outlook::Outlasts || self.parent.is_leaving() {
-            return Outlook::Outlasts;
+        if self.parent.is_leaving() {
+            return None;
         }
+        let deadline = match child.cell.upgrade().filter(|cell| !cell.mailbox.has_ended()) {
+            Some(cell) => self.deadline_of_running(&cell)?,
+            None => self.before_end_of_hook(child.hook_time_max),
+        };
+        if self.is_awaited_by(child, changes) {
+            return None;
+        }
+        let Some(since) = of_child.open_ended_since() else { return Some(deadline) };
+        Some(deadline.min(later(since.max(self.began), DOUBT_TIME_MAX)))
+    }
+
+    /// Returns the deadline for a child that may still run methods, or `None` if it lives on.
+    fn deadline_of_running(&mut self, child: &ActorCell<S>) -> Option<Instant> {
+        let is_stopping = !child.mailbox.takes_input();
+        let doubted_since = match child.references.fate() {
+            Fate::Kept if !is_stopping => return None,
+            Fate::Undecided | Fate::Revived if !is_stopping => *self.undecided_since.get_or_insert_with(now),
+            // The parent may have hung in a method of this child.
+            _ if self.was_killed() => self.began,
+            _ => return Some(self.usual_deadline()),
+        };
+        Some(self.usual_deadline().min(later(doubted_since, DOUBT_TIME_MAX)))
+    }
+
+    fn usual_deadline(&self) -> Instant {
+        self.before_end_of_hook(self.parent.system.settings().hook_time_max)
+    }
+
+    /// A child's stop hook may wait for the parent in a way that is not recorded, as through a channel. So the parent gives up
+    /// before that hook is cut short.
+    fn before_end_of_hook(&self, hook_time_max: Duration) -> Instant {
+        later(self.began, hook_time_max / 10 * 9)
+    }
+
+    /// Returns `true` if the child is known to wait for this end.
+    fn is_awaited_by(&self, child: &Child<S>, changes: &mut Changes) -> bool {
+        let of_child = child.core.own_waits();
         let root = self.returning_root();
         if let Some(root) = &root {
             changes.listen(&root.waits());
@@ -169,15 +180,12 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
         }
         // Such a child finds the cycles through its own children itself.
         if child.core.awaits_children() {
-            return own_outlook;
+            return false;
         }
         let reach = Reach::of(&of_child, |_| true);
-        if reach.contains(&self.waits) || root.is_some_and(|root| is_called_by(&root, &reach)) {
-            return Outlook::Outlasts;
-        }
-        let outlook = if reach.may_wait_forever() { Outlook::InDoubt } else { own_outlook };
+        let is_awaited = reach.contains(&self.waits) || root.is_some_and(|root| is_called_by(&root, &reach));
         changes.add(reach.changes);
-        outlook
+        is_awaited
     }
 
     /// Returns the parent, or the ancestor that waits for it, if calls wait for that actor's next state.
@@ -193,11 +201,12 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
     }
 
     /// Names the first of the children that have not ended in time.
-    fn warn_of_late(&self, children: &[Child<S>]) {
-        if now() < self.deadline {
+    fn warn_of_late(&mut self, children: &[Child<S>]) {
+        let deadline = self.usual_deadline();
+        if now() < deadline {
             return;
         }
-        let mut late = children.iter().filter(|child| self.outlook(child, &mut Changes::default()) == Outlook::Ends);
+        let mut late = children.iter().filter(|child| self.deadline(child, &mut Changes::default()) >= Some(deadline));
         let Some(first) = late.next() else { return };
         let others = match late.count() {
             0 => String::new(),
@@ -205,13 +214,13 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
         };
         tracing::warn!(
             target: "distributed_actor",
-            "actor {} ends without its child {} (`{}`){others}, after waiting {:?} (see `Limits::hook_time_max`); let the \
+            "actor {} ends without its child {} (`{}`){others}, after waiting {:.1?}; let the \
              child's methods return, and stop sending to itself, once `ctx.is_stopping()`; take its input with `ctx.attach`; \
              or `ActorRef::kill` it under the parent's `#[on_stop(always)]`",
             self.parent.id,
             first.core.id,
             first.type_name,
-            self.limit
+            now().saturating_duration_since(self.began)
         );
     }
 }

@@ -55,17 +55,27 @@ pub(crate) struct WeakNamed<S: ActorSystem> {
     pub(crate) core: CellCore<S>,
     cell: Weak<ActorCell<S>>,
     is_for_input: bool,
+    pub(crate) is_child: bool,
 }
 
 impl<S: ActorSystem> WeakNamed<S> {
     pub(crate) fn of(cell: &ActorCell<S>) -> Self {
-        Self { core: cell.shared_core(), cell: cell.me.clone(), is_for_input: false }
+        Self {
+            core: cell.shared_core(),
+            cell: cell.me.clone(),
+            is_for_input: false,
+            is_child: cell.references.is_child(),
+        }
     }
 }
 
 impl<S: ActorSystem> Named for WeakNamed<S> {
     fn name(&self) -> String {
         self.core.id.to_string()
+    }
+
+    fn is_child(&self) -> bool {
+        self.is_child
     }
 
     fn run_beside(&self, rest: BoxFuture<'static, ()>) {

@@ -165,6 +165,11 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         None
     }
 
+    /// Returns how many workers a call in the mailbox waits for, one of which takes it.
+    fn workers(&self) -> usize {
+        1
+    }
+
     /// Returns how many more jobs a busy front could hand to its workers at once. They only pass through its mailbox.
     fn free_places(&self, _front: &ActorCell<S>) -> usize {
         0

@@ -148,7 +148,6 @@ fn note_start_failure<A: Callable>(context: &Context<A>, reason: &ExitReason) {
 pub(crate) struct StopHookRun<S: ActorSystem> {
     actor: Arc<WeakNamed<S>>,
     actor_type: &'static ActorType<S>,
-    is_child: bool,
     limit: Duration,
     /// Set if a shutdown has to wait longer than for other hooks.
     _long: Option<watch::Receiver<()>>,
@@ -164,13 +163,7 @@ impl<S: ActorSystem> StopHookRun<S> {
             }
             _ => None,
         };
-        Self {
-            actor: Arc::new(WeakNamed::of(cell)),
-            actor_type: cell.actor_type,
-            is_child: cell.references.is_child(),
-            limit,
-            _long: long,
-        }
+        Self { actor: Arc::new(WeakNamed::of(cell)), actor_type: cell.actor_type, limit, _long: long }
     }
 
     /// Runs the hook until `given_up` returns `true`. An actor that could not start skips the hook, unless its type has
@@ -217,7 +210,7 @@ impl<S: ActorSystem> StopHookRun<S> {
     /// Returns the hook's scope, by which an end that waits for this actor sees what the hook waits for.
     fn scope(&self) -> CallScope {
         let actor = self.actor.clone();
-        if self.is_child {
+        if actor.is_child {
             CallScope::of_childs_stop_hook(actor.core.system.mint_call_id(), actor)
         } else {
             CallScope::of_stop_hook(actor)

@@ -4,7 +4,7 @@ use std::future::pending;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, FailureOf, SystemError, Terminated,
-    call::{cancel::CancelOnDrop, enqueue::Stop, waiting::await_request},
+    call::{cancel::CancelOnDrop, enqueue::Stop, wait_recording::await_request},
     push_and_tidy,
 };
 

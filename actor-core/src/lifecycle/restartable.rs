@@ -297,7 +297,7 @@ where
         self.cell.waits()
     }
 
-    /// Notes for which supervisor calls wait while the actor is without a state.
+    /// Names the supervisor that restarts the actor. Its queued calls wait for that supervisor while it is down.
     #[doc(hidden)]
     pub fn set_supervisor(&self, supervisor: Arc<Waits>) {
         self.restart_state.set_supervisor(supervisor);

@@ -152,6 +152,10 @@ impl<A: ?Sized + Callable> Context<A> {
     /// The parent's end, and so its restart, waits for a child that ends, for at most nine tenths of `hook_time_max` (9 s). It
     /// never waits for a child that is known to wait for it. So a child can call the next state of its parent.
     ///
+    /// - The runtime cannot see a wait that leads through a channel, a spawned task, or a mailbox on another node.
+    /// - The parent waits only half a second for what may never happen. That is a `when` condition, the end of an actor that is
+    ///   not ending, or another node's reply to a method of the child. It is also the end of a new reference to the child.
+    ///
     /// When the node shuts down, the child serves its parent's method under `#[on_stop]`, and stops afterwards.
     ///
     #[doc = include_str!("../examples/child.md")]

@@ -9,7 +9,7 @@ use actor_wire::{OnDrop, lock};
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal,
-    call::{cancel::Latch, reference::stop_remote, waiting::await_request},
+    call::{cancel::Latch, reference::stop_remote, wait_recording::await_request},
     cell::Job,
     system::abilities,
 };

@@ -20,6 +20,11 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.lock().backlog.as_ref().is_some_and(|backlog| backlog.queue.iter().rev().any(|it| of_kind(&it.job)))
     }
 
+    /// Returns `true` if a job that was set aside is `of_kind`. Finds none while their conditions are being checked.
+    pub(crate) fn holds_aside(&self, of_kind: impl Fn(&J) -> bool) -> bool {
+        self.lock().backlog.as_ref().is_some_and(|backlog| backlog.aside.iter().any(of_kind))
+    }
+
     /// Removes the oldest waiting job that may be evicted, to make room.
     pub(crate) fn evict(&self) -> Option<J> {
         let mut inner = self.lock();

@@ -79,6 +79,11 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
         true
     }
 
+    fn workers(&self) -> usize {
+        let workers = lock(&self.workers).upgrade();
+        workers.map_or(0, |workers| workers.cells.len())
+    }
+
     fn free_places(&self, front: &ActorCell<S>) -> usize {
         let workers = lock(&self.workers).upgrade();
         workers.map_or(0, |workers| workers.free_places(front))

@@ -120,3 +120,18 @@ impl Library {
         }
     }
 }
+
+/// A queue that stays empty.
+pub(super) struct Jobs(pub(super) Vec<u32>);
+
+#[distributed_actor]
+impl Jobs {
+    fn has_jobs(&self) -> bool {
+        !self.0.is_empty()
+    }
+
+    #[distributed(when = has_jobs)]
+    pub(super) fn pop(&mut self) {
+        self.0.pop();
+    }
+}

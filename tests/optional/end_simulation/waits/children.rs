@@ -14,7 +14,7 @@ use tokio::{
 
 use super::{
     MS, Plan, SECOND,
-    actors::{Count, Puppet, Script},
+    actors::{Count, Jobs, Puppet, Script},
 };
 use crate::{client_simulation::one_of, random::Random};
 
@@ -82,12 +82,18 @@ pub(super) async fn lives_on(plan: Plan, random: &mut Random) {
 pub(super) async fn never_ends(random: &mut Random) {
     let (family, child) = Family::found(random).await;
     let other = family.node.spawn(Puppet::default());
-    let (sent, expected) = match random.below(3) {
+    let (_other, remote) = family.remote().await;
+    let jobs = family.node.spawn(Jobs(Vec::new()));
+    let _kept = jobs.clone();
+    let (sent, expected) = match random.below(5) {
         0 => (child.run(pending().boxed()).send(), 9 * SECOND),
         1 => (child.send_to_itself(100 * MS).send(), 9 * SECOND),
+        2 => (child.run(async move { drop(jobs.pop().await) }.boxed()).send(), SECOND / 2),
+        3 => (child.run(async move { drop(remote.take(60 * SECOND).await) }.boxed()).send(), SECOND / 2),
         _ => (child.run(other.terminated().map(drop).boxed()).send(), SECOND / 2),
     };
     sent.unwrap();
+    sleep(SECOND / 10).await;
     drop(child);
     let began = Instant::now();
     family.parent.crash().await.unwrap_err();
@@ -104,7 +110,10 @@ pub(super) async fn flushes(plan: Plan, random: &mut Random) {
         2 => family.node.spawn_pool(1, Puppet::default),
         _ => remote,
     };
-    let busy_time = if plan.has_threads { 30 * MS } else { 700 * MS };
+    let is_in_hook = random.below(2) == 0;
+    // A longer call of a method to another node is taken for a long poll.
+    let long = if is_in_hook || sink.is_local() { 700 * MS } else { 400 * MS };
+    let busy_time = if plan.has_threads { 30 * MS } else { long };
     let rows = Count::default();
     let written = rows.clone();
     let flush = async move {
@@ -116,9 +125,10 @@ pub(super) async fn flushes(plan: Plan, random: &mut Random) {
             written.add();
         }
     };
-    match random.below(2) {
-        0 => child.run(flush.boxed()).send().unwrap(),
-        _ => child.run_at_stop(flush.boxed()).await.unwrap(),
+    if is_in_hook {
+        child.run_at_stop(flush.boxed()).await.unwrap();
+    } else {
+        child.run(flush.boxed()).send().unwrap();
     }
     drop(child);
     family.restart(random).await;

@@ -27,7 +27,7 @@ pub(super) async fn call_crashed_child(plan: Plan, random: &mut Random) {
     }
     let tree = builder.start(&node).await.unwrap();
     let [store, cache, api]: [ActorRef<Puppet>; 3] = ["store", "cache", "api"].map(|name| tree.child(name).unwrap());
-    let stranger = node.spawn(Puppet::default());
+    let stranger = node.spawn_pool(2, Puppet::default);
 
     // The store crashes behind this gate, so that all later calls are queued behind the crash.
     let (open, gate) = oneshot::channel::<()>();
@@ -43,7 +43,16 @@ pub(super) async fn call_crashed_child(plan: Plan, random: &mut Random) {
         report.send(callee.ping().await).unwrap();
     });
     match random.below(4) {
-        0 => api.run_at_stop(call).await.unwrap(),
+        0 => {
+            // One worker of that pool waits for the store, and has to keep its call.
+            let pool = stranger.clone();
+            let hook = async move {
+                pool.take(25 * MS).send().unwrap();
+                pool.ping().await.unwrap();
+                call.await;
+            };
+            api.run_at_stop(hook.boxed()).await.unwrap();
+        }
         1 => {
             api.run(call).send().unwrap();
             begun.await.unwrap();

@@ -144,6 +144,10 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
         self.calls.wake_front();
     }
 
+    fn workers(&self) -> usize {
+        self.calls.workers().len()
+    }
+
     fn free_places(&self, _: &ActorCell<S>) -> usize {
         self.calls.free_places()
     }

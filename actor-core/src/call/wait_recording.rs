@@ -1,11 +1,22 @@
 //! Records what the running method waits for, with its own actor and with each actor in its chain of calls.
 
-use std::{ptr, sync::Arc};
+use std::{
+    pin::Pin,
+    ptr,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use actor_wire::now;
 
 use super::{
     frame::current_waits,
     scope::CallScope,
     waits::{Wait, WaitFor, Waits},
+};
+use crate::{
+    ActorSystem,
+    system::any_result::{AnyResult, Awaited, AwaitedResult},
 };
 
 /// Records a wait until the result is dropped. `describe` is called only if an actor waits.
@@ -27,7 +38,7 @@ fn record_in_chain(scope: &CallScope, other: Arc<Waits>, awaited: WaitFor) -> Ar
         let Some(scope) = weak.upgrade().map(CallScope) else { return false };
         scope.waiting_actors().any(|waiting| ptr::eq(&*waiting, actor))
     };
-    let wait = Arc::new(Wait { other, awaited, holds_up: Box::new(holds_up) });
+    let wait = Arc::new(Wait { other, awaited, since: now(), holds_up: Box::new(holds_up) });
     for actor in scope.waiting_actors() {
         actor.add(&wait);
     }
@@ -50,4 +61,33 @@ pub async fn await_end<F: Future>(
 ) -> F::Output {
     let _wait = record_wait(|| (other, WaitFor::End(Box::new(has_begun))));
     ended.await
+}
+
+/// Records a call to another node, if the method of a child waits for it. That may be a long poll, unlike the call of a stop hook.
+pub(super) fn record_remote_wait(caller: &CallScope) -> Option<Arc<Wait>> {
+    if caller.is_for_method_of_child() { Some(record_in_chain(caller, Arc::default(), WaitFor::Reply)) } else { None }
+}
+
+/// Returns a call to another node that keeps `wait` until it ends.
+#[inline]
+pub(super) fn keep_wait<S: ActorSystem>(call: Awaited<'_, S>, wait: Option<Arc<Wait>>) -> Awaited<'_, S> {
+    match wait {
+        Some(wait) => Box::pin(CallOfChild { call, _wait: wait }),
+        None => call,
+    }
+}
+
+struct CallOfChild<'a, S: ActorSystem> {
+    call: Awaited<'a, S>,
+    _wait: Arc<Wait>,
+}
+
+impl<S: ActorSystem> AwaitedResult<S> for CallOfChild<'_, S> {
+    fn poll_result(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        result: &mut dyn AnyResult<S>,
+    ) -> Poll<Result<(), S::Error>> {
+        self.call.as_mut().poll_result(cx, result)
+    }
 }
