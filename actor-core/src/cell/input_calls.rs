@@ -1,7 +1,7 @@
 //! Keeps the calls of an actor's own inputs (its streams, futures and timers) from keeping it alive.
 //!
 //! An actor without references ends when it becomes idle. Inputs that overlap would never let it become idle. So they pause
-//! until a mark has passed the mailbox. They go on if the actor has other work by then, or once it has a reference again.
+//! until a mark has passed the mailbox. They go on if the actor has other work or a reference by then, or gets one before it ends.
 
 use std::{
     mem,

@@ -5,7 +5,7 @@
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
-use actor_wire::{after, now};
+use actor_wire::{Instant, after, now};
 
 use super::hooks::within_limit;
 use crate::{
@@ -20,6 +20,8 @@ const DEPTH_MAX: usize = 32;
 /// To which depth it follows work within `QUICK_TIME`, such as a batch that an actor works off by messages to itself.
 const QUICK_DEPTH_MAX: usize = 4096;
 const QUICK_TIME: Duration = Duration::from_secs(1);
+/// To which depth a later wait follows the work of restless actors, which may have accepted new messages, too.
+const RESTLESS_DEPTH_MAX: usize = 2;
 
 /// Returns all actors of a system.
 type ListActors<'a, S> = &'a (dyn Fn() -> Vec<AnyLocal<S>> + Sync);
@@ -28,8 +30,9 @@ type ListActors<'a, S> = &'a (dyn Fn() -> Vec<AnyLocal<S>> + Sync);
 #[derive(Debug)]
 pub(super) struct Drain<S: ActorSystem> {
     pub(super) system: S,
-    /// Where work has gone on beyond the limits. Later waits do not follow that work again.
+    /// Where work has gone on beyond the limits. Later waits do not follow that work as far.
     restless: HashSet<Place<S::ActorId>>,
+    follows_hooks_until: Instant,
 }
 
 /// Where work waits or runs.
@@ -50,7 +53,12 @@ struct Level<Id> {
 
 impl<S: ActorSystem> Drain<S> {
     pub(super) fn new(system: S) -> Self {
-        Self { system, restless: HashSet::new() }
+        Self { system, restless: HashSet::new(), follows_hooks_until: now() }
+    }
+
+    /// Notes that stop hooks may have sent new work, also to restless actors.
+    pub(super) fn hooks_have_run(&mut self) {
+        self.follows_hooks_until = after(QUICK_TIME);
     }
 
     /// Waits until the actors have run what they have accepted, and what follows from it.
@@ -65,8 +73,10 @@ impl<S: ActorSystem> Drain<S> {
             for mark in &level.marks {
                 mark.wait().await;
             }
-            // New work may pass through each restless place once.
-            let is_only_restless = depth >= self.restless.len() && level.places.is_subset(&self.restless);
+            // What a hook has sent may pass through each restless place once.
+            let may_carry_hooks_work = depth < self.restless.len() && now() < self.follows_hooks_until;
+            let is_only_restless =
+                depth >= RESTLESS_DEPTH_MAX && !may_carry_hooks_work && level.places.is_subset(&self.restless);
             if level.places.is_empty() || is_only_restless {
                 return;
             }

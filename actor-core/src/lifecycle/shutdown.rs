@@ -257,6 +257,7 @@ impl<S: ActorSystem> Shutdown<S> {
                 break;
             }
             deadline = deadline.max(after(LAST_MESSAGES_TIME_MIN));
+            self.0.hooks_have_run();
             self.drain(steps, deadline).await;
             until(steps, deadline, steps.after_hooks()).await;
             if now() >= hooks_end {

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorRef, Callable, SystemError};
+use actor_core::{ActorRef, CallScope, Callable, SystemError};
 use actor_wire::{
     OnDrop, after, catch_panic, lock,
     runtime::{self, AbortHandle, Handle, IN_PAGE, Id},
@@ -62,7 +62,7 @@ fn takes_new_actor(node: &Inner) -> bool {
     match node.stage() {
         NodeStage::Running => true,
         // A stop hook may be the first to use a library, whose actor the shutdown then has to wait for.
-        NodeStage::Draining => node.is_called_by_own_actor(),
+        NodeStage::Draining => CallScope::current().is_some() && node.is_called_by_own_actor(),
         NodeStage::Closed => false,
     }
 }
