@@ -349,11 +349,11 @@ impl CallScope {
         })
     }
 
-    /// Returns `true` if a child actor waits for this call, and the stop hook of none does.
-    pub(super) fn is_for_method_of_child(&self) -> bool {
+    /// Returns the earliest method or stop hook of a child actor that waits for this call.
+    pub(super) fn first_of_child(&self) -> Option<&Self> {
         let of_children =
             self.waiting_scopes().filter(|scope| matches!(&scope.0.actor, ActorName::Here(actor) if actor.is_child()));
-        of_children.last().is_some_and(Self::is_call)
+        of_children.last()
     }
 
     /// Returns the ids of all actors that wait for this call, including the one that runs it.

@@ -63,9 +63,11 @@ pub async fn await_end<F: Future>(
     ended.await
 }
 
-/// Records a call to another node, if the method of a child waits for it. That may be a long poll, unlike the call of a stop hook.
+/// Records a call to another node, if a child waits for it.
 pub(super) fn record_remote_wait(caller: &CallScope) -> Option<Arc<Wait>> {
-    if caller.is_for_method_of_child() { Some(record_in_chain(caller, Arc::default(), WaitFor::Reply)) } else { None }
+    // A stop hook does not wait for input.
+    let may_be_long_poll = caller.first_of_child()?.is_call();
+    Some(record_in_chain(caller, Arc::default(), WaitFor::Reply { may_be_long_poll }))
 }
 
 /// Returns a call to another node that keeps `wait` until it ends.

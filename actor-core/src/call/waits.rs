@@ -53,7 +53,7 @@ pub(crate) enum WaitFor {
     /// The other's end, which may never come. The function returns `true` once that has begun.
     End(Box<dyn Fn() -> bool + Send + Sync>),
     /// The reply of another node, whose waits are unknown here.
-    Reply,
+    Reply { may_be_long_poll: bool },
     /// The end of a child. The parent gives this wait up if it closes a cycle.
     Child,
 }
@@ -120,7 +120,7 @@ impl Waits {
         let is_open_ended = |wait: &Arc<Wait>| match &wait.awaited {
             WaitFor::Turn(turn) => turn.is_set_aside(),
             WaitFor::End(has_begun) => !has_begun(),
-            WaitFor::Reply => true,
+            WaitFor::Reply { may_be_long_poll } => *may_be_long_poll,
             WaitFor::Request | WaitFor::Child => false,
         };
         self.current().into_iter().filter(is_open_ended).map(|wait| wait.since).min()
@@ -184,6 +184,10 @@ impl Reach {
 
     pub(crate) fn contains(&self, waits: &Waits) -> bool {
         self.members.iter().any(|member| ptr::eq(&**member, waits))
+    }
+
+    pub(crate) fn leads_to_other_node(&self) -> bool {
+        self.waits.iter().any(|wait| matches!(wait.awaited, WaitFor::Reply { .. }))
     }
 
     pub(crate) fn contains_name(&self, name: &str) -> bool {

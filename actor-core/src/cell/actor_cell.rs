@@ -364,7 +364,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if the actor waits for its next state. A hint, which is cheap for most actors.
     #[inline]
     pub(crate) fn is_known_to_be_down(&self) -> bool {
-        self.owner().is_some_and(|owner| self.known_waits().is_some() && owner.is_vacant())
+        self.owner().is_some_and(|owner| self.known_waits().is_some() && (self.awaits_children() || owner.is_vacant()))
     }
 
     /// Wakes the pending methods and ends, for example so that they notice that a shutdown has begun.

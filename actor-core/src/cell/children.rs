@@ -231,8 +231,12 @@ impl<S: ActorSystem> Drop for ParentsEnd<'_, S> {
     }
 }
 
-/// Returns `true` if one of `actors` waits for a call that is queued for `cell` or for its pool, also through other nodes.
+/// Returns `true` if one of `actors` waits for a call that is queued for `cell` or for its pool, through another node.
 fn is_called_by<S: ActorSystem>(cell: &ActorCell<S>, actors: &Reach) -> bool {
+    // The calls within this node are recorded, and the mailbox may be long.
+    if !actors.leads_to_other_node() {
+        return false;
+    }
     let mut callers = cell.mailbox.callers();
     if let Some(front) = cell.owner().and_then(|owner| owner.front()) {
         callers.extend(front.mailbox.callers());
