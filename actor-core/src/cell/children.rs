@@ -12,17 +12,28 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{Instant, later, now};
+use actor_wire::{Instant, later, now, runtime::workers};
 
-use super::{ActorCell, CellCore, references::Fate};
+use super::{ActorCell, CellCore, references::Fate, released::ReleasedEnds};
 use crate::{
     ActorSystem, AnyLocal,
     call::waits::{Changes, Reach, WaitFor, Waits},
     lifecycle::hooks::within_limit,
+    yield_now,
 };
 
 /// Replaces the usual limit where the runtime cannot know whether a child will ever end.
 const DOUBT_TIME_MAX: Duration = Duration::from_millis(500);
+/// Time before a restart for references to children that are just being dropped on other threads, as by the aborted tasks of a
+/// `JoinSet`. The runtime cannot see those tasks, and the next state may need the children's ports.
+const RELEASE_TIME_MAX: Duration = Duration::from_millis(10);
+
+/// The children of a state that was dropped.
+pub(super) struct Children<S: ActorSystem> {
+    pub(super) list: Vec<Child<S>>,
+    pub(super) released: ReleasedEnds,
+    pub(super) has_parent_failed: bool,
+}
 
 /// A child that its parent no longer keeps alive.
 pub(super) struct Child<S: ActorSystem> {
@@ -54,28 +65,34 @@ impl<S: ActorSystem> Child<S> {
 pub(super) async fn await_children<S: ActorSystem>(
     parent: &CellCore<S>,
     cell: Option<Arc<ActorCell<S>>>,
-    mut children: Vec<Child<S>>,
+    children: Children<S>,
 ) {
-    if children.is_empty() {
+    if children.list.is_empty() {
         return;
     }
+    let may_restart = cell.as_ref().is_some_and(|cell| cell.may_return());
     let mut end = ParentsEnd::begin(parent, cell);
-    loop {
-        let count = children.len();
-        let mut left = Vec::new();
-        for child in children {
-            end.await_child(&child).await;
-            if !child.has_ended() {
-                left.push(child);
-            }
-        }
-        children = left;
-        // A child that has ended may have had the last reference to a sibling, or may have stopped it.
-        if children.len() == count {
-            break;
-        }
+    if may_restart && (children.has_parent_failed || end.was_killed()) && workers() > 1 {
+        end.release_deadline = Some(later(end.began, RELEASE_TIME_MAX));
     }
-    end.warn_of_late(&children);
+    let mut left = end.await_all(children.list).await;
+    if end.has_met_kept_child && !left.is_empty() {
+        await_released(&parent.system, children.released).await;
+        left = end.await_all(left).await;
+    }
+    end.warn_of_late(&left);
+}
+
+/// Waits for what the parent's state has owned, and what may refer to its children.
+async fn await_released<S: ActorSystem>(system: &S, released: ReleasedEnds) {
+    let all_ended = async {
+        for ended in released {
+            ended.await;
+        }
+    };
+    within_limit(system, DOUBT_TIME_MAX, all_ended).await;
+    // The tasks that the drop has woken or aborted go first.
+    yield_now().await;
 }
 
 /// The end of a parent, while it waits for its children.
@@ -84,6 +101,9 @@ struct ParentsEnd<'a, S: ActorSystem> {
     cell: Option<Arc<ActorCell<S>>>,
     waits: Arc<Waits>,
     began: Instant,
+    has_met_kept_child: bool,
+    /// Set if the parent waits a moment even for children with references.
+    release_deadline: Option<Instant>,
     /// Since when the parent has waited for children whose references may be momentary. Each child that ends resets it.
     undecided_since: Option<Instant>,
 }
@@ -92,7 +112,32 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
     fn begin(parent: &'a CellCore<S>, cell: Option<Arc<ActorCell<S>>>) -> Self {
         let waits = cell.as_ref().map_or_else(|| parent.own_waits(), |cell| cell.waits());
         parent.listeners().awaits_children.store(true, Relaxed);
-        Self { parent, cell, waits, began: now(), undecided_since: None }
+        Self {
+            parent,
+            cell,
+            waits,
+            began: now(),
+            has_met_kept_child: false,
+            release_deadline: None,
+            undecided_since: None,
+        }
+    }
+
+    /// Waits for each child in turn, and returns those that have not ended.
+    async fn await_all(&mut self, mut children: Vec<Child<S>>) -> Vec<Child<S>> {
+        loop {
+            for child in &children {
+                self.await_child(child).await;
+            }
+            let count = children.len();
+            children.retain(|child| !child.has_ended());
+            // A child that has ended may have had the last reference to a sibling, or may have stopped it.
+            if children.len() == count {
+                return children;
+            }
+            // So a pipeline of siblings takes two passes, whichever way it points.
+            children.reverse();
+        }
     }
 
     /// Waits until the child has ended, will outlast the parent, or is out of time.
@@ -149,7 +194,10 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
     fn deadline_of_running(&mut self, child: &ActorCell<S>) -> Option<Instant> {
         let is_stopping = !child.mailbox.takes_input();
         let doubted_since = match child.references.fate() {
-            Fate::Kept if !is_stopping => return None,
+            Fate::Kept if !is_stopping => {
+                self.has_met_kept_child = true;
+                return self.release_deadline;
+            }
             Fate::Undecided | Fate::Revived if !is_stopping => *self.undecided_since.get_or_insert_with(now),
             // The parent may have hung in a method of this child.
             _ if self.was_killed() => self.began,

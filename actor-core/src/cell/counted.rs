@@ -4,7 +4,7 @@ use std::{ops::Deref, sync::Arc};
 
 use actor_wire::OnDrop;
 
-use super::{ActorCell, references::Fate};
+use super::{ActorCell, references::Fate, released::note_if_released};
 use crate::{ActorSystem, in_method};
 
 /// Holds a cell, and is counted in its [`References`](super::references::References). The runtime uses a plain `Arc`.
@@ -53,6 +53,7 @@ impl<S: ActorSystem> Drop for Counted<S> {
     #[inline]
     fn drop(&mut self) {
         self.0.report_fate(self.0.references.remove());
+        note_if_released(&self.0);
     }
 }
 

@@ -33,6 +33,7 @@ mod panics;
 mod pending_job;
 pub(crate) mod ready;
 pub(crate) mod references;
+mod released;
 mod remains;
 pub(crate) mod resigned;
 pub(crate) mod running_job;

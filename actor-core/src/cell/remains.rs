@@ -17,7 +17,8 @@ use actor_wire::{OnDrop, lock};
 use super::{
     ActorCell, CellCore,
     access::no_state,
-    children::{Child, await_children},
+    children::{Child, Children, await_children},
+    released::released_by,
 };
 use crate::{
     ActorSystem, BoxFuture,
@@ -40,25 +41,36 @@ pub(crate) enum Remains {
 struct OfContext<S: ActorSystem> {
     /// Set when the last task has been dropped. Inputs, timers and monitors are tasks, too.
     tasks: Option<Arc<Latch>>,
-    children: Vec<Child<S>>,
+    children: Children<S>,
 }
 
 impl Remains {
-    /// Releases the children of a context that has been dropped, and returns them with its tasks.
-    pub(super) fn of_context<S: ActorSystem>(shared: &SharedContext<S>) -> Self {
+    /// Drops a state with its context, releases its children, and returns them with its tasks.
+    pub(super) fn of_context<S: ActorSystem>(shared: &SharedContext<S>, drop_state: &mut dyn FnMut()) -> Self {
+        let mut released = Vec::new();
+        if shared.has_children() {
+            released = released_by(drop_state);
+        } else {
+            drop_state();
+        }
         let tasks = shared.tasks.close();
         let children = mem::take(&mut *lock(&shared.children));
         if tasks.is_none() && children.is_empty() {
             return Self::Nothing;
         }
-        Self::OfContext(Box::new(OfContext { tasks, children: children.into_iter().map(Child::release).collect() }))
+        let children = Children {
+            list: children.into_iter().map(Child::release).collect(),
+            released,
+            has_parent_failed: shared.exit_reason().is_some_and(|reason| !reason.is_normal()),
+        };
+        Self::OfContext(Box::new(OfContext { tasks, children }))
     }
 
     /// Returns the children that still have a cell.
     pub(super) fn children<S: ActorSystem>(&self) -> Vec<Arc<ActorCell<S>>> {
         let Self::OfContext(remains) = self else { return Vec::new() };
         let Some(remains) = remains.downcast_ref::<OfContext<S>>() else { no_state() };
-        remains.children.iter().filter_map(|child| child.cell.upgrade()).collect()
+        remains.children.list.iter().filter_map(|child| child.cell.upgrade()).collect()
     }
 
     /// Calls `announce` when nothing remains, or when there is no runtime to wait on. `cell` is set unless the actor has lost

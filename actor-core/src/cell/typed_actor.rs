@@ -127,14 +127,17 @@ impl<A: DistributedActor> AnyActor<A::System> for TypedActor<A> {
             Some((_, context)) if context.is_own => context.shared.get().cloned(),
             _ => None,
         };
-        drop_safely(self.parts.take());
-        while let Some(message) = self.next_message() {
-            drop_safely(message);
-        }
-        match shared {
-            Some(shared) => Remains::of_context(&shared),
-            None => Remains::Nothing,
-        }
+        let mut drop_state = || {
+            drop_safely(self.parts.take());
+            while let Some(message) = self.next_message() {
+                drop_safely(message);
+            }
+        };
+        let Some(shared) = shared else {
+            drop_state();
+            return Remains::Nothing;
+        };
+        Remains::of_context(&shared, &mut drop_state)
     }
 }
 

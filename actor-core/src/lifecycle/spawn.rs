@@ -152,6 +152,9 @@ impl<A: ?Sized + Callable> Context<A> {
     /// The parent's end, and so its restart, waits for a child that ends, for at most nine tenths of `hook_time_max` (9 s). It
     /// never waits for a child that is known to wait for it. So a child can call the next state of its parent.
     ///
+    /// - A reference in a task or a queued message keeps the child alive, even if it is about to be dropped. The parent first
+    ///   waits for its own [tasks](Self::spawn_task), and up to half a second for actors that only its state has referred to.
+    ///   After a failure on several threads, its restart also waits 10 ms for other references.
     /// - The runtime cannot see a wait that leads through a channel, a spawned task, or a mailbox on another node.
     /// - The parent waits only half a second for what may never happen. That is a `when` condition, the end of an actor that is
     ///   not ending, or another node's reply to a method of the child. It is also the end of a new reference to the child.

@@ -38,6 +38,7 @@ impl Count {
 pub(super) struct Puppet {
     pub(super) at_start: Option<Script>,
     pub(super) at_stop: Option<Script>,
+    pub(super) owned: Option<ActorRef<Puppet>>,
 }
 
 #[distributed_actor]
@@ -64,6 +65,11 @@ impl Puppet {
     #[local]
     pub(super) fn run_at_stop(&mut self, script: Script) {
         self.at_stop = Some(script);
+    }
+
+    #[local]
+    pub(super) fn own(&mut self, other: ActorRef<Self>) {
+        self.owned = Some(other);
     }
 
     #[local]

@@ -23,6 +23,7 @@ struct Family {
     node: Node,
     tree: Tree<Node>,
     parent: ActorRef<Puppet>,
+    has_grandchild: bool,
 }
 
 impl Family {
@@ -35,10 +36,11 @@ impl Family {
         let tree = Supervisor::builder(Strategy::OneForOne).child(child).start(&node).await.unwrap();
         let parent: ActorRef<Puppet> = tree.child("parent").unwrap();
         let mut child = parent.bear().await.unwrap();
-        if random.below(3) == 0 {
+        let has_grandchild = random.below(3) == 0;
+        if has_grandchild {
             child = child.bear().await.unwrap();
         }
-        (Self { node, tree, parent }, child)
+        (Self { node, tree, parent, has_grandchild }, child)
     }
 
     /// Ends the parent's state, and waits for the next one.
@@ -129,6 +131,11 @@ pub(super) async fn flushes(plan: Plan, random: &mut Random) {
         child.run_at_stop(flush.boxed()).await.unwrap();
     } else {
         child.run(flush.boxed()).send().unwrap();
+    }
+    if !family.has_grandchild && random.below(3) == 0 {
+        let helpers = family.node.spawn_pool(2, Puppet::default);
+        helpers.own(child.clone()).await.unwrap();
+        family.parent.own(helpers).await.unwrap();
     }
     drop(child);
     family.restart(random).await;

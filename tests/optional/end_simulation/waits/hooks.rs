@@ -55,8 +55,10 @@ pub(super) async fn are_slow(random: &mut Random) {
     let timeout = one_of(random, &[12 * SECOND, 200 * SECOND, Duration::MAX]);
     let hooks = Count::default();
     let slow = || Some(hooks.after(async move { sleep(time).await }));
-    let actor =
-        standalone::spawn_with(Puppet { at_start: slow(), at_stop: slow() }, SpawnOptions::new().call_timeout(timeout));
+    let actor = standalone::spawn_with(
+        Puppet { at_start: slow(), at_stop: slow(), owned: None },
+        SpawnOptions::new().call_timeout(timeout),
+    );
     let started = actor.ping().timeout(300 * SECOND).await;
     if timeout < time {
         let error = started.unwrap_err().to_string();
