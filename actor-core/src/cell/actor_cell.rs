@@ -207,11 +207,11 @@ impl<S: ActorSystem> ActorCell<S> {
         owner: Option<Arc<dyn StateOwner<S>>>,
         state: &mut FirstState<'_, S>,
     ) -> Arc<Self> {
-        let CellOptions { mailbox_length_max, evicts, are_rare, .. } = &options;
+        let CellOptions { mailbox_length_max, evicts, .. } = &options;
         let references = References::new(options.is_child);
         let owner_sees_jobs = owner.as_ref().is_some_and(|owner| owner.sees_jobs());
         let boxes_messages = *evicts || owner_sees_jobs || actor_type.has_conditions;
-        let is_rare = *are_rare || owner.is_some() || boxes_messages;
+        let is_rare = options.are_rare() || owner.is_some() || boxes_messages;
         let capacity = mailbox_length_max.map_or(core.system.settings().mailbox_length_max, Into::into);
         let rare = is_rare.then(|| {
             Box::new(RareOptions { options, estimates: Estimates::default(), owner, owner_sees_jobs, boxes_messages })
@@ -340,7 +340,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns what the actor waits for.
     pub(crate) fn waits(&self) -> Arc<Waits> {
         match self.owner().and_then(|owner| owner.front()) {
-            Some(front) => front.own_waits(),
+            // A worker keeps them, because it may outlast its front.
+            Some(front) => self.listeners().waits.get_or_init(|| front.own_waits()).clone(),
             None => self.own_waits(),
         }
     }
@@ -354,9 +355,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Wakes the parents and supervisors whose wait depends on this actor.
     #[inline(never)]
     pub(super) fn wake_ends(&self) {
-        if self.awaits_children() {
-            self.waits().note_change();
-        } else if let Some(waits) = self.known_waits() {
+        if let Some(waits) = self.known_waits() {
             waits.note_change();
         }
     }

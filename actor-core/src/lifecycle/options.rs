@@ -201,8 +201,6 @@ pub(crate) struct CellOptions<S: ActorSystem> {
     pub(crate) resumes_after_panic: bool,
     /// `true` for an actor from `Context::spawn`.
     pub(crate) is_child: bool,
-    /// `true` if anything but the length of the mailbox is set. The cell then has to keep its options.
-    pub(crate) are_rare: bool,
 }
 
 impl<S: ActorSystem> CellOptions<S> {
@@ -215,12 +213,22 @@ impl<S: ActorSystem> CellOptions<S> {
             evicts: false,
             concurrency: None,
             is_child: false,
-            are_rare: false,
             dispatcher: None,
             is_local_only: false,
             call_timeout: None,
             resumes_after_panic: false,
         }
+    }
+
+    /// Returns `true` if the program has set anything but the length of the mailbox. The cell then has to keep its options.
+    #[inline]
+    pub(crate) fn are_rare(&self) -> bool {
+        self.overflow.is_some()
+            || self.dispatcher.is_some()
+            || self.concurrency.is_some()
+            || self.is_local_only
+            || self.call_timeout.is_some()
+            || self.resumes_after_panic
     }
 
     /// Returns the options of a worker whose pool has these. The overflow policy is for the pool's own queue.
@@ -250,12 +258,6 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
                 overflow => overflow.action(),
             })),
         };
-        let are_rare = overflow.is_some()
-            || dispatcher.is_some()
-            || concurrency.is_some()
-            || is_local_only
-            || call_timeout.is_some()
-            || resumes_after_panic;
         Self {
             mailbox_length_max,
             overflow,
@@ -266,7 +268,6 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
             call_timeout,
             resumes_after_panic,
             is_child: false,
-            are_rare,
         }
     }
 }
