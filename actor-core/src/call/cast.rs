@@ -281,7 +281,7 @@ fn queue<S: ActorSystem>(cell: &ActorCell<S>, message: Box<Job<S>>) -> Result<()
     let Err(Refused { error, .. }) = cell.enqueue(message, EnqueueMode { inline: false, full: when_full() }) else {
         return Ok(());
     };
-    if matches!(error, SystemError::Overloaded { .. }) && cell.mailbox.note_refusal() {
+    if matches!(error, SystemError::Overloaded { .. }) && cell.note_refusal() {
         warn_of_refusal(&format_args!("`{}` ({})", (cell.actor_type.name)(), cell.id), &error);
     }
     Err(error.into())

@@ -191,6 +191,11 @@ impl<S: ActorSystem> CellCore<S> {
         }
     }
 
+    /// Notes that a message was refused for lack of room. Returns `true` the first time.
+    pub(crate) fn note_refusal(&self) -> bool {
+        !self.listeners().has_refused.swap(true, Relaxed)
+    }
+
     /// Reports a failed job that has no caller.
     pub(crate) fn dead_letter(&self, method: Option<&'static MethodInfo>, error: SystemError) {
         let method = method.map_or("when_local", MethodInfo::name);

@@ -133,7 +133,6 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                 ended: false,
                 closed: false,
                 stops_input: false,
-                has_refused: false,
                 tickets: 0,
                 backlog: None,
             }),
@@ -240,11 +239,6 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Notes that the present state is about to end, so that the actor's inputs take no further items.
     pub(crate) fn stop_input(&self) {
         self.lock().stops_input = true;
-    }
-
-    /// Notes that a message was refused for lack of room. Returns `true` the first time.
-    pub(crate) fn note_refusal(&self) -> bool {
-        !std::mem::replace(&mut self.lock().has_refused, true)
     }
 
     #[inline]

@@ -37,6 +37,8 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) returning_root: OnceLock<Weak<ActorCell<S>>>,
     /// Set by a [`shutdown`](crate::shutdown). Its system may share its settings with others, so it marks each actor.
     pub(crate) is_leaving: AtomicBool,
+    /// `true` once a refused message was logged.
+    pub(crate) has_refused: AtomicBool,
     /// The replies that the actor has delegated, if its system has no pool.
     pub(crate) delegations: OnceLock<Box<Delegations>>,
     pub(crate) overload: OnceLock<Box<Mutex<Overload>>>,
@@ -252,6 +254,7 @@ impl<S: ActorSystem> Default for EndListeners<S> {
             waits: OnceLock::new(),
             awaits_children: AtomicBool::new(false),
             returning_root: OnceLock::new(),
+            has_refused: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
             overload: OnceLock::new(),
             delegations: OnceLock::new(),

@@ -114,8 +114,6 @@ pub(super) struct MailboxState<J> {
     pub(super) closed: bool,
     /// `true` if the present state is about to end, although the mailbox may accept jobs for the next one.
     pub(super) stops_input: bool,
-    /// `true` once a refused message was logged.
-    pub(super) has_refused: bool,
     /// Where the tickets of the next backlog begin. Callers may still have tickets of the last one.
     pub(super) tickets: u32,
     /// Created when something waits.
