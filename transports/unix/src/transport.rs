@@ -11,9 +11,12 @@ use actor_transport::{
     Address, Connection, Listener, Transport, TransportError,
 };
 use async_trait::async_trait;
-use tokio::net::{UnixListener, UnixStream};
+use tokio::net::{UnixListener, UnixSocket, UnixStream};
 
 use crate::peers::Peers;
+
+/// How many connections may wait to be accepted. The system lowers this to its own limit.
+const BACKLOG: u32 = 65_535;
 
 /// A transport over Unix domain sockets.
 #[derive(Debug, Clone, Copy)]
@@ -98,14 +101,17 @@ impl Accepting {
     async fn bind(path: PathBuf, mode: u32) -> Result<Self, TransportError> {
         let text = format!("unix://{}", path.display());
         let address = text.parse().map_err(|error| TransportError::Other(format!("{error}")))?;
-        let listener = match UnixListener::bind(&path) {
+        let socket = UnixSocket::new_stream()?;
+        match socket.bind(&path) {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse && is_abandoned(&path).await => {
                 fs::remove_file(&path)?;
-                UnixListener::bind(&path)?
+                socket.bind(&path)?;
             }
             bound => bound?,
-        };
+        }
+        // The mode comes first, because the system checks it only when a client connects.
         fs::set_permissions(&path, fs::Permissions::from_mode(mode))?;
+        let listener = socket.listen(BACKLOG)?;
         let file = Some(file(&path)?);
         Ok(Self { listener, path, address, peers: Peers::new(), file })
     }
