@@ -1,6 +1,6 @@
 //! Connections that a handshake has to produce first, and what that handshake has proved.
 
-use actor_core::BoxFuture;
+use actor_core::{BoxFuture, PeerProcess};
 use async_trait::async_trait;
 
 use super::{
@@ -103,6 +103,10 @@ impl Connection for WrappedConnection {
 
     fn has_costly_writes(&self) -> bool {
         self.connection.as_ref().is_some_and(|connection| connection.has_costly_writes())
+    }
+
+    fn process(&self) -> Option<PeerProcess> {
+        self.connection.as_ref()?.process()
     }
 
     fn split(self: Box<Self>) -> Halves {
