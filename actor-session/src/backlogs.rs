@@ -3,18 +3,11 @@
 //! Credit belongs to the whole connection, so casts that wait for one actor would stop those to all others. The receiver
 //! therefore returns their credit in advance, and instead asks the peer to pause the casts to an actor that has many.
 
-use std::{
-    collections::{HashMap, hash_map::Entry},
-    hash::BuildHasherDefault,
-};
-
-use super::lanes::LaneHasher;
+use std::collections::{BTreeMap, btree_map::Entry};
 
 /// The most credit that is returned in advance, in multiples of the agreed number of casts and of request bytes.
 const ADVANCED_CASTS_MAX: u64 = 64;
 const ADVANCED_BYTES_MAX: u64 = 4;
-/// A table with room for more actors than this is freed once it is empty.
-const KEPT: usize = 256;
 
 /// A number of casts, and the bytes of credit that they cost.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -53,7 +46,8 @@ impl Load {
 /// The load of each actor that has unprocessed casts, and the credit of those casts.
 #[derive(Debug)]
 pub(crate) struct Backlogs {
-    actors: HashMap<u64, Backlog, BuildHasherDefault<LaneHasher>>,
+    /// The peer chooses the keys. A hash that resists that would cost each cast more than a search among a few actors.
+    actors: BTreeMap<u64, Backlog>,
     /// The actors that have become full since the last call of [`next_to_pause`](Self::next_to_pause).
     full: Vec<u64>,
     /// An actor is paused when its load reaches the first one, and resumed when it is below the second one.
@@ -80,7 +74,7 @@ impl Backlogs {
         let pause_at = Load { casts: credit.casts, bytes: without(credit.bytes, 8) };
         let factors = Load { casts: ADVANCED_CASTS_MAX, bytes: ADVANCED_BYTES_MAX };
         Self {
-            actors: HashMap::default(),
+            actors: BTreeMap::new(),
             full: Vec::new(),
             pause_at,
             resume_below: pause_at.with(Load { casts: 4, bytes: 4 }, without),
@@ -116,9 +110,6 @@ impl Backlogs {
         if backlog.load.casts == 0 {
             entry.remove();
             self.full.retain(|full| *full != instance);
-            if self.actors.is_empty() && self.actors.capacity() > KEPT {
-                self.actors = HashMap::default();
-            }
         }
         (returned, resumes)
     }

@@ -1,9 +1,6 @@
 //! Lanes: the queues for large messages, and for those that must stay behind them (`docs/protocol.md`, section 5).
 
-use std::{
-    collections::{HashMap, VecDeque},
-    hash::{BuildHasherDefault, Hasher},
-};
+use std::collections::{HashMap, VecDeque};
 
 use bytes::{Buf, Bytes};
 
@@ -82,7 +79,7 @@ impl Message {
 /// The lanes that have something to send or in flight.
 #[derive(Debug)]
 pub(crate) struct Lanes {
-    lanes: HashMap<LaneKey, Lane, BuildHasherDefault<LaneHasher>>,
+    lanes: HashMap<LaneKey, Lane>,
     /// The lanes that have something to send, in the order of their turns.
     turns: VecDeque<LaneKey>,
     /// Number of lanes on each stream for large messages. There is one entry if the connection has no such streams.
@@ -245,37 +242,9 @@ fn leave_stream(streams: &mut [u32], stream: usize) {
     }
 }
 
-/// A cheap hasher with one multiplication. Attackers gain little from collisions: there are few lanes, and each costs
-/// its maker a large message.
-#[derive(Debug, Default)]
-pub(crate) struct LaneHasher(u64);
-
-impl Hasher for LaneHasher {
-    #[inline]
-    fn finish(&self) -> u64 {
-        self.0
-    }
-
-    fn write(&mut self, bytes: &[u8]) {
-        for byte in bytes {
-            self.write_u64(u64::from(*byte));
-        }
-    }
-
-    fn write_u64(&mut self, value: u64) {
-        self.0 = (self.0.rotate_left(5) ^ value).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(32);
-    }
-
-    fn write_isize(&mut self, value: isize) {
-        self.write_u64(value as u64);
-    }
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use std::{collections::BTreeSet, hash::BuildHasher};
-
     use super::*;
     use crate::counted::ByteCount;
 
@@ -305,22 +274,5 @@ mod tests {
         lanes.push(key, message());
         lanes.push(LaneKey::From(2), message());
         assert_ne!(lanes.next(|_| true).unwrap().1, lanes.next(|_| true).unwrap().1);
-    }
-
-    #[test]
-    fn lanes_have_hashes_of_their_own() {
-        let hash = |key: LaneKey| BuildHasherDefault::<LaneHasher>::default().hash_one(key);
-        let keys = (0..1000).flat_map(|instance| [LaneKey::To(instance), LaneKey::From(instance)]);
-        let hashes: Vec<u64> = keys.map(hash).collect();
-        assert_eq!(hashes.iter().collect::<BTreeSet<_>>().len(), 2000);
-        // Hash tables use the lowest bits, and the highest seven.
-        assert!(hashes.iter().map(|hash| hash & 0xff).collect::<BTreeSet<_>>().len() > 200);
-        assert_eq!(hashes.iter().map(|hash| hash >> 57).collect::<BTreeSet<_>>().len(), 128);
-        let of_bytes = |bytes: &[u8]| {
-            let mut hasher = LaneHasher::default();
-            hasher.write(bytes);
-            hasher.finish()
-        };
-        assert_ne!(of_bytes(b"ab"), of_bytes(b"ba"));
     }
 }
