@@ -67,6 +67,10 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
         None
     }
 
+    /// Called when a call of this user gets a stored result, and does not run.
+    #[doc(hidden)]
+    fn note_repeat(&self, user: &str, call: OnceId, method: &str) {}
+
     /// Returns `false` if no further result of this user can be kept. The call is then refused.
     #[doc(hidden)]
     fn has_room_for(&self, user: &str, call: OnceId) -> bool {

@@ -417,6 +417,7 @@ impl<A: DistributedActor> Saving<A> {
         {
             let method = self.job.as_ref().and_then(|job| job.head.method).map_or("", MethodInfo::name);
             let schema_of = |results| stored.storage.signature_of(results)?.schema().ok();
+            stored.storage.note_repeat(&self.user, once.id(), method);
             once.repeat(result, method, &DecodeContext::new(self.cell.system.clone()), &schema_of);
             // The earlier attempt may not be saved yet, so this reply waits for the store, too.
             stored.storage.save(None, HeldReply::new(self.answer.clone(), &stored.presence));

@@ -188,6 +188,10 @@ impl<A: DistributedActor> Storage<A> for Entity<A::System> {
         self.signature_of(results)
     }
 
+    fn note_repeat(&self, user: &str, call: OnceId, method: &str) {
+        self.note_repeat(user, call, method);
+    }
+
     fn has_room_for(&self, user: &str, call: OnceId) -> bool {
         self.has_room_for(user, call)
     }

@@ -182,6 +182,12 @@ impl KeptResults {
         }
     }
 
+    /// Returns `true` if the call's result was stored for another user. The program itself may share results with any.
+    pub(crate) fn is_of_other(&self, user: User, call: OnceId) -> bool {
+        let Some(kept) = self.by_id.get(&(call.caller, call.number)) else { return false };
+        kept.user != user && kept.user != User::UNKNOWN && !kept.user.is_program() && !user.is_program()
+    }
+
     /// Returns `false` if the call would give its user more than `count_max` results.
     pub(crate) fn has_room(&mut self, user: User, call: OnceId, count_max: usize) -> bool {
         let count = |results: &Self| results.shares.get(&user).map_or(0, |share| share.count);
