@@ -118,6 +118,9 @@ pub mod feature {
     /// So the dialer may make its next connection while this one is open.
     #[doc(hidden)]
     pub const SEPARATE: u64 = 1 << 13;
+    /// Among the users who are present at an entity, the node takes an empty name for the user of the request.
+    #[doc(hidden)]
+    pub const OWN_PRESENCE: u64 = 1 << 14;
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED
         | ENTITY_NAMES
@@ -129,7 +132,8 @@ pub mod feature {
         | PACKED
         | RESERVE
         | PROBES
-        | ENDLESS;
+        | ENDLESS
+        | OWN_PRESENCE;
 
     /// Returns the features of a node with these limits. A limit on inbound bytes that was lowered has no reserve, and a page reads no JSON.
     #[doc(hidden)]
@@ -353,6 +357,9 @@ pub enum Reject {
     /// The dialer belongs to another cluster.
     #[error("it belongs to {}, and this node does not", in_words(.0.as_deref()))]
     OtherCluster(Option<String>),
+    /// The acceptor cannot check the dialer's login at present. The dialer tries again, as in an outage.
+    #[error("it cannot check logins at present")]
+    LoginUnavailable,
 }
 
 /// Describes a cluster for an error message.
@@ -388,6 +395,7 @@ impl Reject {
             Self::SecretDiffers => out.put_u8(9),
             Self::NoSecret => out.put_u8(10),
             Self::NotItsName => out.put_u8(11),
+            Self::LoginUnavailable => out.put_u8(13),
             Self::OtherCluster(name) => {
                 out.put_u8(12);
                 out.put_bytes(clip(name.as_deref().unwrap_or_default(), CLUSTER_NAME_LENGTH_MAX).as_bytes());
@@ -414,6 +422,7 @@ impl Reject {
                 let cluster = if name.is_empty() { None } else { Some(name.into()) };
                 Self::OtherCluster(cluster)
             }
+            13 => Self::LoginUnavailable,
             _ => return Err(Malformed("reason")),
         })
     }

@@ -77,6 +77,7 @@ pub mod standalone {
 
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::node::connect::login::LoginAnswer;
     pub use actor_core::PeerProcess;
     pub use inventory;
 

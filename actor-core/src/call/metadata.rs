@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use actor_wire::compat::USER;
+
 use crate::SystemError;
 
 /// The longest metadata of one call, in bytes: all keys and values together.
@@ -11,7 +13,19 @@ const BYTES_MAX: usize = 4096;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Metadata(Vec<(Arc<str>, Arc<str>)>);
 
+/// The two sources of a call's metadata.
+pub(super) struct MetadataParts {
+    /// What the caller has set for this call.
+    pub(super) own: Metadata,
+    /// The metadata of the method that makes the call.
+    pub(super) inherited: Arc<Metadata>,
+}
+
 impl Metadata {
+    pub(super) fn user(&self) -> Option<&str> {
+        self.get(USER)
+    }
+
     pub(crate) fn get(&self, key: &str) -> Option<&str> {
         self.iter().find_map(|(known, value)| (known == key).then_some(value))
     }

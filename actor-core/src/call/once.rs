@@ -23,10 +23,7 @@ use crate::{
 
 /// Returns the user whose limits a call's result counts for. It is empty for the program's own calls.
 pub(crate) fn user_in(scope: Option<&CallScope>) -> Box<str> {
-    scope
-        .and_then(|scope| scope.metadata_value("user").or_else(|| scope.metadata_value(OnceId::OWNER)))
-        .unwrap_or_default()
-        .into()
+    scope.and_then(|scope| scope.user().or_else(|| scope.metadata_value(OnceId::OWNER))).unwrap_or_default().into()
 }
 
 /// The hash of an idempotency key.

@@ -91,9 +91,22 @@ impl<A: ?Sized + Callable> Context<A> {
     /// Returns the value that the caller has sent with the running call, or with one that led to it, under this key.
     ///
     /// See [`Call::metadata`](crate::Call::metadata). A caller can send anything. To know who it is, use
-    /// [`peer`](Self::peer).
+    /// [`user`](Self::user) or [`peer`](Self::peer).
     pub fn metadata(&self, key: &str) -> Option<&str> {
         self.scope.as_ref()?.metadata()?.get(key)
+    }
+
+    /// Returns the user for whom the running call was made. The calls and messages that follow from it have that user, too.
+    ///
+    /// A node takes the user from the login of a connection, from its hook `admit`, or from the hook of a gateway. A guest cannot
+    /// claim one. Code on this node names a user with the [metadata](crate::Call::metadata) `user`. So can a peer that is no guest,
+    /// unless its login or the hook names its user.
+    ///
+    /// Returns `None` if the call has no user. Return an error then, because a panic would end the actor for all users.
+    ///
+    #[doc = include_str!("../examples/user.md")]
+    pub fn user(&self) -> Option<&str> {
+        self.scope.as_ref()?.user()
     }
 }
 
@@ -218,8 +231,8 @@ impl CallOptions {
         let trace = self.trace(header.parent.as_ref().and_then(CallScope::trace), system);
         header.rare = self.rare_fields(trace);
         if let Some(own) = self.added_metadata(trace, system) {
-            let metadata = own.inherit(header.parent.as_ref().and_then(CallScope::metadata))?;
-            header.parent = Some(CallScope::with_metadata(header.parent, metadata));
+            let inherited = header.parent.as_ref().and_then(|parent| parent.0.metadata.clone());
+            header.parent = Some(CallScope::with_own_metadata(header.parent, &own, inherited)?);
         }
         Ok(header)
     }
@@ -279,7 +292,7 @@ impl CallOptions {
         let inherited = current_metadata();
         let parent = if own.is_some() || inherited.is_some() {
             let own = own.unwrap_or_default();
-            Some(CallScope::with_metadata(None, own.inherit(inherited.as_deref())?))
+            Some(CallScope::with_own_metadata(None, &own, inherited)?)
         } else {
             None
         };

@@ -11,7 +11,7 @@ use actor_wire::{Instant, compat};
 
 use super::{
     header::Header,
-    metadata::Metadata,
+    metadata::{Metadata, MetadataParts},
     trace::{TRACE_STATE, checked_trace_state},
     waits::Waits,
 };
@@ -32,6 +32,8 @@ pub(crate) struct ScopeData {
     method: Cow<'static, str>,
     pub(crate) header: Header,
     pub(crate) metadata: Option<Arc<Metadata>>,
+    /// Set if the scope is that of one call which adds values to the metadata of a user.
+    metadata_parts: Option<Arc<MetadataParts>>,
     /// The node that calls made by this one come from, if it is not this node.
     peer: Option<Peer>,
     /// Cancelled when the parent no longer waits for this call.
@@ -87,6 +89,7 @@ impl CallScope {
             method,
             header,
             metadata,
+            metadata_parts: None,
             peer,
             given_up: OnceLock::new(),
             original: None,
@@ -140,6 +143,7 @@ impl CallScope {
             method: "".into(),
             header: Header::default(),
             metadata,
+            metadata_parts: None,
             peer,
             given_up: OnceLock::new(),
             original: None,
@@ -155,6 +159,37 @@ impl CallScope {
             Some(parent) => parent.changed(parent.0.call, metadata),
             None => Self::outside(None, metadata),
         }
+    }
+
+    /// Returns `parent` with the metadata of one call: the values that its caller has set, and the `inherited` ones.
+    pub(super) fn with_own_metadata(
+        parent: Option<Self>,
+        own: &Metadata,
+        inherited: Option<Arc<Metadata>>,
+    ) -> Result<Self, SystemError> {
+        let mut scope = Self::with_metadata(parent, own.inherit(inherited.as_deref())?);
+        if let Some(inherited) = inherited
+            && !own.is_empty()
+            && inherited.user().is_some()
+        {
+            let parts = MetadataParts { own: own.clone(), inherited };
+            Arc::make_mut(&mut scope.0).metadata_parts = Some(Arc::new(parts));
+        }
+        Ok(scope)
+    }
+
+    /// Returns this scope with only the metadata that a guest with this user may see.
+    ///
+    /// That is none of another user's call, except for the values that a method has set for this very call.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_shown_to(&self, user: Option<&str>) -> Self {
+        let is_of_other = |metadata: &Metadata| metadata.user().is_some_and(|named| Some(named) != user);
+        let metadata = match &self.0.metadata_parts {
+            Some(parts) if is_of_other(&parts.inherited) => Some(Arc::new(parts.own.clone())),
+            _ => self.0.metadata.clone(),
+        };
+        self.changed(self.0.call, metadata.filter(|metadata| !is_of_other(metadata)))
     }
 
     /// Returns a copy of `other` with the metadata and the trace of this scope, where this has them. Without `other`,
@@ -194,6 +229,7 @@ impl CallScope {
         let mut data = ScopeData::clone(&self.0);
         data.call = call;
         data.metadata = metadata;
+        data.metadata_parts = None;
         data.original.get_or_insert_with(|| self.clone());
         Self(Arc::new(data))
     }
@@ -246,6 +282,13 @@ impl CallScope {
     #[must_use]
     pub fn metadata_value(&self, key: &str) -> Option<&str> {
         self.metadata()?.get(key)
+    }
+
+    /// Returns the [user](crate::Context::user) of the call.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn user(&self) -> Option<&str> {
+        self.metadata()?.user()
     }
 
     pub(crate) fn metadata(&self) -> Option<&Metadata> {

@@ -21,7 +21,7 @@ use crate::{
 /// | to | use |
 /// |---|---|
 /// | refer to this actor and its system | [`id`](Self::id), [`actor_ref`](Self::actor_ref), [`system`](Self::system) |
-/// | learn about the running call | [`caller`](Self::caller), [`peer`](Self::peer), [`deadline`](Self::deadline), [`metadata`](Self::metadata), [`trace_parent`](Self::trace_parent), [`trace_state`](Self::trace_state) |
+/// | learn about the running call | [`caller`](Self::caller), [`user`](Self::user), [`peer`](Self::peer), [`deadline`](Self::deadline), [`metadata`](Self::metadata), [`trace_parent`](Self::trace_parent), [`trace_state`](Self::trace_state) |
 /// | get a value that the node or a hook provides | [`get`](Self::get), [`try_get`](Self::try_get) |
 /// | set a timer | [`call_after`](Self::call_after), [`call_every`](Self::call_every), [`after`](Self::after), [`every`](Self::every) |
 /// | take input from a stream or a future | [`attach`](Self::attach), [`pipe`](Self::pipe) |

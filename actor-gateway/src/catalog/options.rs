@@ -6,6 +6,7 @@ use actor_core::{
     __json::stable_hash, CallScope, Header, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat, TraceParent,
 };
 use actor_transport::NamedActor;
+use actor_wire::compat::USER;
 use axum::http::{Extensions, HeaderMap};
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 use tonic::Code;
@@ -24,9 +25,6 @@ use crate::{
 
 /// The header of a reply to a request whose idempotency key has had no effect.
 pub(crate) const KEY_IGNORED: (&str, &str) = ("idempotency-status", "ignored");
-
-/// The metadata that names the user.
-const USER: &str = "user";
 
 /// The options of one call. [`read`](Self::read) takes them from the headers, and [`admit`](Self::admit) adds the user.
 pub(crate) struct Options {
@@ -174,6 +172,9 @@ impl Options {
         } else if self.is_lasting {
             self.lease = Some(self.grant(shared, None)?);
         }
+        if self.user().is_some() {
+            shared.node.note_user();
+        }
         if let Some((socket, has_token)) = self.socket.take()
             && let Some(user) = self.user()
         {
@@ -222,7 +223,7 @@ impl Options {
     }
 
     pub(crate) fn user(&self) -> Option<&str> {
-        self.scope.metadata_value(USER)
+        self.scope.user()
     }
 
     /// Returns a hash of the user, by which a client notices that its user has changed. Without a user, it is `none`.

@@ -417,10 +417,8 @@ impl NodeBuilder {
     ///
     /// ```
     /// # use actor_transport::Node;
-    /// struct User(&'static str);
-    ///
     /// let builder = Node::builder().admit(|call| match call.credential() {
-    ///     Some("a long random token") => Ok(call.with(User("admin"))),
+    ///     Some("a long random token") => Ok(call.user("admin")),
     ///     _ if call.method().method() == "log_in" => Ok(call),
     ///     _ => Err("log in first"),
     /// });
@@ -430,7 +428,7 @@ impl NodeBuilder {
         mut self,
         hook: impl Fn(Admission<'_>) -> Result<Admission<'_>, E> + Send + Sync + 'static,
     ) -> Self {
-        self.node.admit = Some(Box::new(move |call| hook(call).map(|call| call.values).map_err(|why| why.to_string())));
+        self.node.admit = Some(Box::new(move |call| hook(call).map(|call| call.added).map_err(|why| why.to_string())));
         self
     }
 

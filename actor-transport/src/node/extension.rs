@@ -148,9 +148,9 @@ pub(crate) trait Route: Send + Sync {
         false
     }
 
-    /// Returns `true` if the requests for this id go only to the connections of guests, which their aliases stand for.
-    fn leads_to_aliases(&self, id: &ActorId) -> bool {
-        false
+    /// Returns the alias of the first guest, if the requests for this id go only to the connections of guests.
+    fn guest_behind(&self, id: &ActorId) -> Option<NodeId> {
+        None
     }
 
     /// Called when the local actor with this id has ended.

@@ -79,7 +79,7 @@ impl ActorSystem for Node {
 
     #[inline]
     fn make_invocation_encoder_for(&self, target: &ActorId, _: &'static MethodInfo) -> NodeEncoder {
-        let references = if self.leads_to_guest(target) { Some(for_guest()) } else { None };
+        let references = self.guest_behind(target).map(for_guest);
         NodeEncoder { references, body: EncodeBuffer::default(), failed: None }
     }
 

@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{CodecError, Credential, OnceId, Postcard, RareFields};
 
+/// The key of the metadata in which the user of a call travels.
+pub const USER: &str = "user";
+
 /// The beginning of the method of a link that holds one key of the metadata.
 const METADATA: &str = "metadata ";
 /// The methods of the other links that stand for no call.
@@ -129,7 +132,7 @@ pub fn is_post(method: &str) -> bool {
 /// Returns `true` for a link that methods believe: the id of a post, or the user that a gateway has admitted.
 #[must_use]
 pub fn needs_trust(link: &ChainLink) -> bool {
-    is_post(&link.method) || matches!(metadata_in(link), Some(("user" | OnceId::OWNER, _)))
+    is_post(&link.method) || matches!(metadata_in(link), Some((USER | OnceId::OWNER, _)))
 }
 
 impl OnceId {

@@ -66,7 +66,8 @@ async fn a_callback_shows_a_guest_its_own_user_and_no_other() {
         let line = Line::open(&scene.server, &client, prepare).await.unwrap();
         line.shop.keep(client.spawn(Shelf::default())).await.unwrap();
         assert_eq!(porter.shown("user".into()).await.unwrap().as_deref(), user);
-        assert_eq!(porter.shown("tenant".into()).metadata("tenant", "north").await.unwrap().unwrap(), "north");
+        let tenant = porter.shown("tenant".into()).metadata("tenant", "north").await.unwrap();
+        assert_eq!(tenant.as_deref(), user.and(Some("north")));
     }
 }
 

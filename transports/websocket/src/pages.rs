@@ -9,7 +9,10 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_transport::{__private::Proven, Accept, Node};
+use actor_transport::{
+    __private::{LoginAnswer, Proven},
+    Accept, Node,
+};
 use actor_wire::{LogLimit, OneLine};
 use axum::{
     body::Body,
@@ -39,7 +42,7 @@ use crate::{
 /// Returns `None` to refuse a request, and otherwise what attaches its user to the connection.
 type Admit = dyn Fn(&Request) -> Option<Attach> + Send + Sync;
 type Attach = Box<dyn FnOnce(Accept) -> Accept + Send>;
-type FindLogin = dyn Fn(Request<()>) -> BoxFuture<'static, Option<Login>> + Send + Sync;
+type FindLogin = dyn Fn(Request<()>) -> BoxFuture<'static, LoginAnswer> + Send + Sync;
 
 /// A service for axum that accepts the WebSockets of nodes in web pages, as [guests](actor_transport::NodeBuilder::guests).
 ///
@@ -99,7 +102,8 @@ impl Pages {
     /// Sets a hook that finds the user of a page by its request, for example by a cookie. It returns `None` to refuse the page.
     ///
     /// The calls of a refused page fail with `Unauthorized` at once, and it dials again only for its next call. A panic refuses
-    /// the page, too. A hook that takes longer than the handshake may take is dropped, and the page tries again.
+    /// the page, too. A hook that takes longer than the handshake may take is dropped, and the page tries again. If the
+    /// look-up can fail, use [`try_login`](Self::try_login).
     ///
     /// The hook runs for each connection, so end those of a user with [`Node::dismiss_user`] at a logout. If that happens while
     /// the hook runs for this user, it runs again. It is cloned for each run, like a handler of axum: keep its state in an `Arc`.
@@ -119,11 +123,46 @@ impl Pages {
     /// }
     /// ```
     #[must_use]
-    pub fn login<F>(mut self, hook: impl FnOnce(Request<()>) -> F + Clone + Send + Sync + 'static) -> Self
+    pub fn login<F>(self, hook: impl FnOnce(Request<()>) -> F + Clone + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Option<Login>> + Send + 'static,
     {
-        self.login = Some(Arc::new(move |request| Box::pin(hook.clone()(request))));
+        self.try_login(move |request| {
+            let finding = hook(request);
+            async move { Ok::<_, Infallible>(finding.await) }
+        })
+    }
+
+    /// Sets a hook like that of [`login`](Self::login), which can also fail, for example while the store of sessions is down.
+    ///
+    /// The page takes an error for an outage: it stays logged in and dials again, while its calls wait. The server logs the
+    /// error, and does not show it to the page. This hook replaces that of `login`.
+    ///
+    /// ```
+    /// # use std::{io, sync::Arc};
+    /// # use axum::http::HeaderMap;
+    /// # use transport_websocket::{Login, Pages};
+    /// # struct Sessions;
+    /// # impl Sessions { async fn user_of(&self, _: &HeaderMap) -> io::Result<Option<String>> { Ok(None) } }
+    /// fn with_login(pages: Pages, sessions: Arc<Sessions>) -> Pages {
+    ///     pages.try_login(async move |request| -> io::Result<_> {
+    ///         let user = sessions.user_of(request.headers()).await?;
+    ///         Ok(user.map(Login::new))
+    ///     })
+    /// }
+    /// ```
+    #[must_use]
+    pub fn try_login<F, E>(mut self, hook: impl FnOnce(Request<()>) -> F + Clone + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<Option<Login>, E>> + Send + 'static,
+        E: fmt::Display,
+    {
+        let lines = self.lines.clone();
+        self.login = Some(Arc::new(move |request| {
+            let finding = hook.clone()(request);
+            let lines = lines.clone();
+            Box::pin(async move { login_answer(finding.await, &lines) })
+        }));
         self
     }
 
@@ -186,19 +225,28 @@ impl Pages {
             Some(Some(attach)) => attach,
             // A browser sends an origin, and gets a login that always fails. Other programs can read the status.
             Some(None) if request.headers().contains_key(ORIGIN) => {
-                return Ok(Box::new(|accept| accept.login(Arc::new(|| Box::pin(ready(None))))));
+                return Ok(Box::new(|accept| accept.login(Arc::new(|| Box::pin(ready(LoginAnswer::Refused))))));
             }
             Some(None) => return Err((StatusCode::FORBIDDEN, "the hook of `Pages::admit` has found no user".into())),
         };
         let Some(find) = self.login.clone() else { return Ok(admitted) };
         // The hook may run again, and only a request without its body can be cloned.
         let request = request.map(drop);
-        Ok(Box::new(move |accept| {
-            admitted(accept).login(Arc::new(move || {
-                let finding = find(request.clone());
-                Box::pin(async move { finding.await.map(|login| (login.user, login.values)) })
-            }))
-        }))
+        Ok(Box::new(move |accept| admitted(accept).login(Arc::new(move || find(request.clone())))))
+    }
+}
+
+/// Converts the result of a login hook, and logs its error.
+fn login_answer(found: Result<Option<Login>, impl fmt::Display>, lines: &LogLimit) -> LoginAnswer {
+    match found {
+        Ok(Some(login)) => LoginAnswer::User(login.user, login.values),
+        Ok(None) => LoginAnswer::Refused,
+        Err(error) => {
+            if let Some(line) = lines.admit("login") {
+                tracing::warn!(error = %OneLine(error), skipped = line.skipped, "the login of a web page could not be checked");
+            }
+            LoginAnswer::Unavailable
+        }
     }
 }
 

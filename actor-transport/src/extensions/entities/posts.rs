@@ -69,7 +69,7 @@ impl EntitySystem for Node {
     ) -> Result<Bytes, Box<str>> {
         let passing = references.iter().flatten().find_map(|passed| match passed {
             Passed::Actor { id, .. } if id.is_entity() => None,
-            Passed::ForGuest => None,
+            Passed::ForGuest(_) => None,
             Passed::Actor { .. } => Some("a reference to an ordinary actor"),
             Passed::Departing(_) | Passed::Arriving(_) => Some("a stream"),
         });

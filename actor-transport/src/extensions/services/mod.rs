@@ -11,7 +11,7 @@ mod search;
 
 use std::{any::TypeId, sync::Arc, task::Waker, time::Duration};
 
-use actor_core::{ActorId, AnyLocal, BoxFuture, EntityNames, Hold, NameTable, SystemError};
+use actor_core::{ActorId, AnyLocal, BoxFuture, EntityNames, Hold, NameTable, NodeId, SystemError};
 use actor_wire::runtime::sleep;
 
 use self::{
@@ -206,8 +206,8 @@ impl Route for Services {
         Ok(())
     }
 
-    fn leads_to_aliases(&self, id: &ActorId) -> bool {
-        self.get(id).is_some_and(|shared| shared.role().is_at_aliases)
+    fn guest_behind(&self, id: &ActorId) -> Option<NodeId> {
+        self.get(id)?.role().first_guest
     }
 
     fn signals_through(&self, id: &ActorId) -> Option<Result<Arc<dyn Locator>, SystemError>> {

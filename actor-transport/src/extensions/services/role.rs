@@ -24,8 +24,8 @@ pub(super) struct Role {
     pub(super) id: ActorId,
     pub(super) inner: Arc<Inner>,
     pub(super) addresses: Vec<Address>,
-    /// `true` if all addresses are connections of peers that this node knows by an alias.
-    pub(super) is_at_aliases: bool,
+    /// The alias of the first guest, if all addresses are connections of guests.
+    pub(super) first_guest: Option<NodeId>,
     /// Keeps the closure for which an address stands.
     closure: Option<Arc<Closure>>,
     pub(super) name: String,
@@ -63,7 +63,7 @@ impl Role {
             id,
             inner: inner.clone(),
             closure,
-            is_at_aliases: inner.are_aliases(&addresses),
+            first_guest: inner.first_guest_at(&addresses),
             addresses,
             name: name.into(),
             expected: Mutex::new(expected),

@@ -435,7 +435,7 @@ impl PeerLink {
             match passed {
                 Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => self.has_sent(&held),
                 Passed::Arriving(stream) => claim_stream(self, &stream, body),
-                Passed::Actor { .. } | Passed::Departing(_) | Passed::ForGuest => {}
+                Passed::Actor { .. } | Passed::Departing(_) | Passed::ForGuest(_) => {}
             }
         }
     }

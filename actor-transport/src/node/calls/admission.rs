@@ -8,7 +8,10 @@ use actor_core::{
 
 use crate::node::{
     PeerLink,
-    connect::identity::{PeerIdentity, PeerValues},
+    connect::{
+        identity::{PeerIdentity, PeerValues},
+        login::check_name,
+    },
 };
 
 /// The description of a method of which nothing is known.
@@ -36,8 +39,15 @@ pub(super) const BLANK: MethodParts = MethodParts {
 pub(crate) static UNKNOWN_METHOD: MethodInfo = MethodInfo::new(BLANK);
 static UNKNOWN_CONSTRUCTOR: MethodInfo = MethodInfo::new(MethodParts { constructs: true, ..BLANK });
 
-/// The hook. Returns the attached values, or the reason for a refusal.
-pub(crate) type Admit = Box<dyn Fn(Admission<'_>) -> Result<PeerValues, String> + Send + Sync>;
+/// The hook. Its error is the reason for a refusal.
+pub(crate) type Admit = Box<dyn Fn(Admission<'_>) -> Result<Admitted, String> + Send + Sync>;
+
+/// What the hook has added to a call.
+#[derive(Default)]
+pub(crate) struct Admitted {
+    pub(crate) user: Option<String>,
+    values: PeerValues,
+}
 
 /// A call or a message of another node, as the hook of [`NodeBuilder::admit`](crate::NodeBuilder::admit) sees it.
 pub struct Admission<'a> {
@@ -45,7 +55,7 @@ pub struct Admission<'a> {
     method: &'a MethodInfo,
     credential: Option<&'a str>,
     caller: Option<&'a CallScope>,
-    pub(crate) values: PeerValues,
+    pub(crate) added: Admitted,
 }
 
 impl<'a> Admission<'a> {
@@ -79,10 +89,29 @@ impl<'a> Admission<'a> {
         self.caller?.peer()?.value()
     }
 
+    /// Names the user of the call, which the method and all that it calls read with [`ctx.user()`](actor_core::Context::user).
+    ///
+    /// This replaces a user that the caller claims, and that of its connection. An idempotency key of the call then belongs to this
+    /// user. The call is refused unless the name has 1 to 1,024 bytes.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// # fn user_of(_: &str) -> Option<String> { None }
+    /// let builder = Node::builder().admit(|call| match call.credential().and_then(user_of) {
+    ///     Some(name) => Ok(call.user(name)),
+    ///     None => Err("log in first"),
+    /// });
+    /// ```
+    #[must_use]
+    pub fn user(mut self, name: impl Into<String>) -> Self {
+        self.added.user = Some(name.into());
+        self
+    }
+
     /// Attaches a value, which the method gets with `ctx.get`. The methods that it calls do not get it.
     #[must_use]
     pub fn with(mut self, value: impl Any + Send + Sync) -> Self {
-        self.values.push(Box::new(value));
+        self.added.values.push(Box::new(value));
         self
     }
 }
@@ -96,22 +125,23 @@ impl fmt::Debug for Admission<'_> {
     }
 }
 
-/// Checks a call of a method, and gives it the values that the hook attaches.
+/// Checks a call of a method, and gives it its user and the values that the hook attaches.
 #[inline(always)]
 pub(super) fn admit_call(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
     link.may_call(method)?;
-    if link.inner.admit.is_some() { attach_values(link, method, call) } else { Ok(()) }
+    // Without a hook or an idempotency key, the scope of the connection is all that the call needs.
+    if link.inner.admit.is_some() || call.rare.is_some() { complete(link, method, call) } else { Ok(()) }
 }
 
-/// Asks the `admit` hook about a call, and adds the values that it returns to the caller's scope.
+/// Asks the `admit` hook about a call, and adds what it returns to the caller's scope.
 #[inline(never)]
-fn attach_values(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
+fn complete(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
     let credential = call.rare.as_ref().and_then(|rare| rare.credential.as_ref());
-    let values = ask(link, method, credential.map(Credential::reveal), call.parent.as_ref())?;
+    let Admitted { user, values } = ask(link, method, credential.map(Credential::reveal), call.parent.as_ref())?;
     if !values.is_empty() {
         call.parent = call.parent.as_ref().map(|caller| caller.with_peer_values(values));
     }
-    Ok(())
+    link.set_user(call, user.as_deref())
 }
 
 /// Asks the hooks about a call whose actor, method or constructor was not found. A refusal has the usual text, so it
@@ -147,26 +177,26 @@ pub(crate) fn renamed(refusal: SystemError, method: &MethodInfo, name: &str) -> 
 }
 
 /// Checks a request that has neither a credential nor metadata.
-pub(crate) fn admit_request(link: &PeerLink, method: &MethodInfo) -> Result<(), SystemError> {
-    ask(link, method, None, link.caller()).map(drop)
+pub(crate) fn admit_request(link: &PeerLink, method: &MethodInfo) -> Result<Admitted, SystemError> {
+    ask(link, method, None, link.caller())
 }
 
-/// Calls the `admit` hook, if there is one. Returns the values that it attaches, or its refusal as `Unauthorized`.
+/// Calls the `admit` hook, if there is one. Returns its refusal as `Unauthorized`.
 fn ask(
     link: &PeerLink,
     method: &MethodInfo,
     credential: Option<&str>,
     caller: Option<&CallScope>,
-) -> Result<PeerValues, SystemError> {
-    let Some(hook) = &link.inner.admit else { return Ok(Vec::new()) };
-    let reason = match link.identity.get() {
-        // A panic must not end the task that serves all calls of this peer.
-        Some(peer) => match catch_panic(|| hook(Admission { peer, method, credential, caller, values: Vec::new() })) {
-            Ok(Ok(values)) => return Ok(values),
-            Ok(Err(reason)) => reason,
-            Err(_) => "the `admit` hook of the node asked has panicked".into(),
-        },
-        None => "the peer is not connected".into(),
-    };
-    Err(SystemError::Unauthorized { why: format!("{}: {reason}", method.name()).into() })
+) -> Result<Admitted, SystemError> {
+    let Some(hook) = &link.inner.admit else { return Ok(Admitted::default()) };
+    let refusal = |reason: &str| SystemError::Unauthorized { why: format!("{}: {reason}", method.name()).into() };
+    let peer = link.identity.get().ok_or_else(|| refusal("the peer is not connected"))?;
+    // A panic must not end the task that serves all calls of this peer.
+    let answer = catch_panic(|| hook(Admission { peer, method, credential, caller, added: Admitted::default() }));
+    let answer = answer.map_err(|_| refusal("the `admit` hook of the node asked has panicked"))?;
+    let admitted = answer.map_err(|reason| refusal(&reason))?;
+    if let Some(user) = &admitted.user {
+        check_name(user).map_err(|reason| refusal(&reason))?;
+    }
+    Ok(admitted)
 }

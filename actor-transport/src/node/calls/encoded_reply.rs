@@ -164,7 +164,7 @@ impl Encoded {
                     }));
                 }
                 Passed::Actor { keep, .. } => encoded.actors.extend(keep),
-                Passed::Arriving(_) | Passed::ForGuest => {}
+                Passed::Arriving(_) | Passed::ForGuest(_) => {}
             }
         }
         encoded

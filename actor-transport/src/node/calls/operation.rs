@@ -64,7 +64,7 @@ impl Permission {
     /// [`SystemError::Unauthorized`] if it has not, or if the hook panicked.
     pub(crate) fn check(&self, link: &PeerLink) -> Result<(), SystemError> {
         link.authorize(&self.info, self.is_public)?;
-        if self.is_public { Ok(()) } else { admit_request(link, &self.info) }
+        if self.is_public { Ok(()) } else { admit_request(link, &self.info).map(drop) }
     }
 }
 

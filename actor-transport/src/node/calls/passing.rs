@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, DecodeContext, EncodeBuffer, SystemError, catch_panic};
+use actor_core::{ActorId, DecodeContext, EncodeBuffer, NodeId, SystemError, catch_panic};
 use actor_wire::{Instant, conceal_addresses_if, now};
 
 use super::encoded::EncodedItems;
@@ -58,8 +58,8 @@ pub(crate) enum Passed {
     Departing(Box<Departing>),
     /// A stream that this node has received.
     Arriving(Arc<Arriving>),
-    /// The first note of a message that is written for a guest.
-    ForGuest,
+    /// The first note of a message that is written for a guest. It has the alias of that guest.
+    ForGuest(NodeId),
 }
 
 /// The items of a stream to another node.
@@ -277,14 +277,22 @@ pub(crate) fn is_noting() -> bool {
 
 /// Returns the notes with which a message for a guest begins.
 #[cold]
-pub(crate) fn for_guest() -> Vec<Passed> {
+pub(crate) fn for_guest(alias: NodeId) -> Vec<Passed> {
     conceal_addresses_if(is_for_guest);
-    vec![Passed::ForGuest]
+    vec![Passed::ForGuest(alias)]
 }
 
 /// Returns `true` while a message for a guest is encoded.
 pub(crate) fn is_for_guest() -> bool {
-    NOTING.get() == Noting::Some && with_list(|noted| matches!(noted.first(), Some(Passed::ForGuest)))
+    receiving_guest().is_some()
+}
+
+/// Returns the alias of the guest for which a message is being encoded.
+pub(crate) fn receiving_guest() -> Option<NodeId> {
+    if NOTING.get() != Noting::Some {
+        return None;
+    }
+    with_list(|noted| if let Some(Passed::ForGuest(alias)) = noted.first() { Some(*alias) } else { None })
 }
 
 /// Adds a reference or a stream to the list of the message that is being encoded or decoded, if there is one.

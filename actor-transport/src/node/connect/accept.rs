@@ -169,7 +169,11 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<
         accepted
     } else {
         // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
-        inner.peers.take_connection(inner, hello, survives(hello.node, inner.id))?
+        let accepted = inner.peers.take_connection(inner, hello, survives(hello.node, inner.id))?;
+        if terms.has_user() {
+            inner.peers.require_login(hello.node);
+        }
+        accepted
     };
     if let Some(superseded) = accepted.superseded {
         superseded.say_goodbye(Goodbye::Duplicate);
@@ -350,7 +354,7 @@ async fn shake_hands(
     let user = terms.user.clone();
     handshake.announce_user(user.as_ref().map_or(NO_USER, |user| hash_of_user(&user.name)));
     if user.is_some() {
-        inner.guests.hide_users();
+        inner.guests.note_user();
     }
     // Attach the link before sending the answer, so that a simultaneous dial of this node finds it taken.
     let agreed = handshake.accept().ok()?;

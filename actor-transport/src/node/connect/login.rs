@@ -13,13 +13,21 @@ use actor_wire::lock;
 use super::{identity::PeerValues, terms::Terms};
 use crate::{node::Inner, protocol::Reject};
 
-/// The key of the metadata that names the user of a call.
-pub(crate) const USER: &str = "user";
 /// The longest name of a user, in bytes. It leaves most of a call's metadata to the program.
 const NAME_LENGTH_MAX: usize = 1024;
 
-/// Returns the name of a connection's user and the values for its methods, or `None` to refuse it.
-pub(crate) type LoginHook = Arc<dyn Fn() -> BoxFuture<'static, Option<(String, PeerValues)>> + Send + Sync>;
+/// Finds the user of a connection.
+pub(crate) type LoginHook = Arc<dyn Fn() -> BoxFuture<'static, LoginAnswer> + Send + Sync>;
+
+/// What the hook of a connection has found.
+pub enum LoginAnswer {
+    /// The name of the user, and the values for its methods.
+    User(String, PeerValues),
+    /// The peer has no valid login.
+    Refused,
+    /// The hook cannot tell at present.
+    Unavailable,
+}
 
 /// The user of a connection whose handshake has not ended.
 #[derive(Clone)]
@@ -42,11 +50,7 @@ impl PendingUser {
 
     /// Checks that the name is valid, and that the user has not logged out meanwhile.
     pub(super) fn check(&self) -> Result<(), Reject> {
-        let length = self.name.len();
-        if !(1..=NAME_LENGTH_MAX).contains(&length) {
-            let why = format!("the name of the user has {length} bytes, and must have 1 to {NAME_LENGTH_MAX}");
-            return Err(Reject::Unauthorized(why));
-        }
+        check_name(&self.name).map_err(Reject::Unauthorized)?;
         if self.has_logged_out() {
             return Err(Reject::Unauthorized("the user has logged out".into()));
         }
@@ -77,6 +81,15 @@ impl Logouts {
     }
 }
 
+/// Returns why a user cannot have this name.
+pub(crate) fn check_name(name: &str) -> Result<(), String> {
+    let length = name.len();
+    if (1..=NAME_LENGTH_MAX).contains(&length) {
+        return Ok(());
+    }
+    Err(format!("the name of the user has {length} bytes, and must have 1 to {NAME_LENGTH_MAX}"))
+}
+
 /// Asks the connection's hook for its user, if it has one, and checks the user.
 pub(super) async fn log_in(inner: &Inner, terms: &mut Terms) -> Result<(), Reject> {
     if let Some(hook) = terms.login.take() {
@@ -96,7 +109,11 @@ async fn ask(inner: &Inner, hook: &LoginHook) -> Result<(PendingUser, PeerValues
         let hook = hook.clone();
         let answer = inner.run_hook(async move { hook().await }).await;
         let answer = answer.ok_or_else(|| refusal("the login hook has panicked"))?;
-        let (name, values) = answer.ok_or_else(|| refusal("the login hook has found no user"))?;
+        let (name, values) = match answer {
+            LoginAnswer::User(name, values) => (name, values),
+            LoginAnswer::Refused => return Err(refusal("the login hook has found no user")),
+            LoginAnswer::Unavailable => return Err(Reject::LoginUnavailable),
+        };
         let user = PendingUser { name: name.into(), logouts };
         // After a logout, the hook's answer may rest on a login that is no longer valid.
         if !user.has_logged_out() {

@@ -95,6 +95,8 @@ struct KnownNode {
     refusal: RefusalSpeed,
     /// `true` if the peer was found at an address, as a server is by its clients.
     is_server: bool,
+    /// `true` if the peer's latest connection has had a user. One that this node dials would have none, and would outlast a logout.
+    needs_login: bool,
     dial: DialStage,
 }
 
@@ -176,7 +178,7 @@ impl Peers {
             }
             return Ok((link.clone(), false));
         }
-        if peer.addresses.is_empty() {
+        if peer.addresses.is_empty() || (peer.needs_login && !peer.is_member) {
             return Err(SystemError::UnknownNode { node });
         }
         if let Some(error) = &peer.gone
@@ -275,6 +277,13 @@ impl Peers {
         Ok(AcceptedLink { link, superseded })
     }
 
+    /// Records that a peer has logged in. It is dialed only if it is a member, or if the program connects to its address.
+    pub(super) fn require_login(&self, node: NodeId) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.needs_login = true;
+        }
+    }
+
     /// Records that a dialed connection has succeeded.
     pub(crate) fn connected(&self, hello: &PeerHello) {
         lock(&self.table).wanted(hello.node).session_began(hello);
@@ -310,6 +319,7 @@ impl Peers {
         let mut table = lock(&self.table);
         let peer = table.named(node);
         peer.is_server = true;
+        peer.needs_login = false;
         peer.clear_failures();
         peer.addresses.retain(|known| known != address);
         peer.addresses.insert(0, address.clone());
@@ -622,6 +632,7 @@ impl KnownNode {
     fn session_began(&mut self, hello: &PeerHello) {
         self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
         self.forget_at = None;
+        self.needs_login = false;
         self.clear_failures();
         self.learn_own(hello.addresses.iter().filter_map(|address| address.parse().ok()));
     }

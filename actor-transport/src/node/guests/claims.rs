@@ -1,55 +1,86 @@
-//! What the node believes of a peer's calls, and what it shows a guest of the users of its own calls.
+//! The user of a peer's call, and what a guest sees of the users of this node's calls.
 //!
-//! A trusted peer may speak for any user, as a gateway does. A guest speaks for none, and a connection with a user only for that one.
+//! The hook `admit` has the last word on a call's user, and the login of the connection the one before. Without either, a trusted
+//! peer may speak for any user, as a gateway does, and a guest speaks for none.
 //!
-//! The node puts the user of a connection into the metadata of each call, and into the hash of its idempotency key.
+//! The node puts the user into the metadata of the call, and into the hash of its idempotency key.
 
-use std::sync::atomic::Ordering;
+use actor_core::{ChainLink, Header, OnceId, SystemError};
+use actor_wire::{
+    RareFields,
+    compat::{self, USER},
+};
 
-use actor_core::{ChainLink, Header, OnceId};
-use actor_wire::{RareFields, compat};
-
-use crate::node::{PeerLink, connect::login::USER};
+use crate::node::PeerLink;
 
 /// The name under which entities count the idempotency keys of all guests without a user.
 const NO_USER: &str = "guests without a user";
 
+/// For whom a peer makes a request.
+#[derive(Clone, Copy)]
+pub(crate) enum SpeaksFor<'a> {
+    /// For whichever user it claims.
+    All,
+    /// For this user, or for none.
+    Only(Option<&'a str>),
+}
+
 impl PeerLink {
-    /// Returns `true` if the peer's calls may name any user, and any post.
-    pub(crate) fn speaks_for_all(&self) -> bool {
-        self.is_trusted() && self.user().is_none()
+    /// Returns for whom the peer makes a request. `named` is the user that the hook has named for it.
+    pub(crate) fn speaks_for<'a>(&'a self, named: Option<&'a str>) -> SpeaksFor<'a> {
+        match named.or_else(|| self.user()) {
+            None if self.is_trusted() => SpeaksFor::All,
+            user => SpeaksFor::Only(user),
+        }
     }
 
-    /// Replaces what a call claims about its user by what this node knows.
-    pub(crate) fn correct_claims(&self, chain: &mut Vec<ChainLink>, rare: &mut RareFields) {
-        if self.speaks_for_all() {
-            return;
-        }
-        chain.retain(|entry| !compat::needs_trust(entry));
-        // Mix the user into the id of an `exactly_once` call, so that the peer cannot get another user's stored result.
-        if let Some(once) = &mut rare.once {
-            for route in self.inner.extensions.routes() {
-                route.tie_to_user(once, self.user());
+    /// Replaces what a call claims about its user by what this node knows of the connection. The hooks see the result.
+    pub(crate) fn correct_claims(&self, chain: &mut Vec<ChainLink>, rare: &RareFields) {
+        let SpeaksFor::Only(user) = self.speaks_for(None) else {
+            if chain.iter().any(|link| matches!(compat::metadata_in(link), Some((USER, _)))) {
+                self.inner.guests.note_user();
             }
-        }
-        match self.user() {
+            return;
+        };
+        chain.retain(|entry| !compat::needs_trust(entry));
+        match user {
             Some(user) => chain.push(compat::metadata_link(USER, user)),
             None if rare.once.is_some() => chain.push(compat::metadata_link(OnceId::OWNER, NO_USER)),
             None => {}
         }
     }
 
-    /// Encodes the chain of a call to a guest. Once a connection of this node has had a user, the chain names no other
-    /// user than the guest's own.
+    /// Gives an admitted call its user. `named` is the one that the hook has named.
+    ///
+    /// # Errors
+    /// Fails if the name does not fit into the call's metadata.
+    pub(crate) fn set_user(&self, call: &mut Header, named: Option<&str>) -> Result<(), SystemError> {
+        if let Some(user) = named
+            && let Some(caller) = call.parent.take()
+        {
+            self.inner.guests.note_user();
+            call.parent = Some(caller.and_metadata(USER, user)?);
+        }
+        // Mix the user into the id of an `exactly_once` call, so that the peer cannot get another user's stored result.
+        if let Some(mut once) = call.rare.as_ref().and_then(|rare| rare.once)
+            && let SpeaksFor::Only(user) = self.speaks_for(named)
+        {
+            for route in self.inner.extensions.routes() {
+                route.tie_to_user(&mut once, user);
+            }
+            call.with_rare(|rare| rare.once = Some(once));
+        }
+        Ok(())
+    }
+
+    /// Encodes the chain of a call to a guest, without the metadata of other users.
     pub(crate) fn chain_for_guest(&self, header: &Header) -> Vec<u8> {
         let Some(parent) = &header.parent else { return header.encode_chain() };
-        let mut links = parent.to_links();
-        if self.inner.guests.hides_users.load(Ordering::Relaxed) {
-            links.retain(|link| match compat::metadata_in(link) {
-                Some((USER | OnceId::OWNER, name)) => Some(name) == self.user(),
-                _ => true,
-            });
+        if !self.inner.guests.has_users() {
+            return header.encode_chain();
         }
+        let mut links = parent.as_shown_to(self.user()).to_links();
+        links.retain(|link| !matches!(compat::metadata_in(link), Some((OnceId::OWNER, _))));
         compat::encode_chain(Some(links), header.rare.as_deref().unwrap_or(&RareFields::default()))
     }
 }

@@ -4,18 +4,20 @@
 //!
 //! A `Guest` outlasts its connections, and has the same user in all of them.
 
-mod claims;
+pub(crate) mod claims;
 pub(crate) mod loans;
 mod references;
+mod shown_ids;
 
 use std::sync::{
-    Arc, Mutex,
+    Arc, Mutex, OnceLock,
     atomic::{AtomicBool, Ordering},
 };
 
 use actor_core::{ActorId, AnyLocal, EncodeBuffer, NodeId, SystemError};
 use actor_wire::{lock, split_mix};
 
+use self::shown_ids::{IdOwner, ShownIds};
 use super::{
     Inner, Node, PeerLink,
     calls::{operation::Payload, passing::noting_into},
@@ -35,14 +37,22 @@ pub(crate) struct Guests {
     pub(crate) by_alias: WeakTable<NodeId, Guest>,
     /// Set once the program has made a service at a guest's connection. Until then, no call has to look for one.
     has_services: AtomicBool,
-    /// Set once a connection has had a user. Programs without users may rely on guests getting all metadata.
-    hides_users: AtomicBool,
+    /// Set once a login, a hook or a peer has named a user. Programs without users may rely on guests getting all metadata.
+    has_users: AtomicBool,
+    shown_ids: ShownIds,
 }
 
 impl Guests {
-    /// Keeps the metadata `user` from all guests but those of that user.
-    pub(crate) fn hide_users(&self) {
-        self.hides_users.store(true, Ordering::Relaxed);
+    /// Records that this node serves users. Call this before a method runs for one.
+    pub(crate) fn note_user(&self) {
+        // A store for each call would move the cache line between threads.
+        if !self.has_users() {
+            self.has_users.store(true, Ordering::Relaxed);
+        }
+    }
+
+    fn has_users(&self) -> bool {
+        self.has_users.load(Ordering::Relaxed)
     }
 }
 
@@ -53,6 +63,8 @@ pub(crate) struct Guest {
     user: Option<Arc<str>>,
     /// An id that this node has chosen, and that no other node or guest has.
     pub(crate) alias: NodeId,
+    /// The user for whom other guests take its node id. Set when one of them is first sent a reference to its actors.
+    id_owner: OnceLock<Arc<IdOwner>>,
     /// Set once the alias was written, perhaps to a store.
     is_alias_used: AtomicBool,
     /// The guest's token for its latest session, which it has to show when it comes back. Earlier releases have none.
@@ -79,12 +91,12 @@ impl Guest {
         }
     }
 
-    /// Ends the guest's references and its connection. Returns `false` if it had no connection.
-    fn dismiss(self: &Arc<Self>, inner: &Inner) -> bool {
+    /// Ends the guest's references and its connection.
+    fn dismiss(self: &Arc<Self>, inner: &Inner) {
         self.leave(inner);
-        let Some(link) = self.latest_link(inner) else { return false };
-        link.hang_up();
-        true
+        if let Some(link) = self.latest_link(inner) {
+            link.hang_up();
+        }
     }
 
     /// Returns the guest's link, if it is connected.
@@ -161,19 +173,18 @@ impl Node {
         let inner = &self.inner;
         // First, so that a handshake either learns of the logout, or is found below.
         Logouts::announce(inner, user);
-        let mut count = 0;
-        for guest in inner.guests.by_id.values() {
-            if guest.user.as_deref() == Some(user) && guest.dismiss(inner) {
-                count += 1;
-            }
+        // Both are listed before any ends, because a client may log in again at once.
+        let mut links = inner.peers.links();
+        links.retain(|link| link.user() == Some(user));
+        let mut guests = inner.guests.by_id.values();
+        guests.retain(|guest| guest.user.as_deref() == Some(user));
+        for guest in &guests {
+            guest.dismiss(inner);
         }
-        for link in inner.peers.links() {
-            if link.user() == Some(user) {
-                link.dismiss();
-                count += 1;
-            }
+        for link in &links {
+            link.hang_up();
         }
-        count
+        links.len()
     }
 
     /// Ends the connection of a [guest](crate::NodeBuilder::guests). Returns `false` if no guest has this id.
@@ -187,6 +198,12 @@ impl Node {
     /// The references that it passes then are equal to the earlier ones, so replace those in your tables.
     pub fn dismiss(&self, guest: NodeId) -> bool {
         self.inner.dismiss_guest(guest)
+    }
+
+    /// Records that a gateway makes a call for a user, whose metadata guests must not see.
+    #[doc(hidden)]
+    pub fn note_user(&self) {
+        self.inner.guests.note_user();
     }
 
     /// Returns the addresses at which guests connect. They are the first of the node's addresses. For the testkit.
@@ -290,6 +307,7 @@ impl Inner {
             node,
             user,
             alias,
+            id_owner: OnceLock::new(),
             is_alias_used: AtomicBool::new(false),
             token: Mutex::default(),
             has_left: AtomicBool::new(false),

@@ -2,7 +2,7 @@
 //!
 //! Each remote reference has a handle of the node. If its actor belongs to a guest, that handle names the [`Guest`], and its
 //! calls go to no other peer with the same id. Bytes have no handle, so there the guest's alias takes the place of its id.
-//! Only guests are sent the id itself, and the node knows from its loans what they mean by it.
+//! Only guests are sent the id itself, and the node knows from its loans what they mean by it. `shown_ids.rs` has an exception.
 //!
 //! When the node decodes a reference from a guest, it checks that it has lent that reference to the guest. So it also
 //! lends references to entities that are not open to guests. A guest never releases those, so the node keeps asking
@@ -21,7 +21,7 @@ use crate::{
     node::{
         HandleRole, Inner, Node, PeerLink,
         actors::lent::KeepAlive,
-        calls::passing::{Passed, is_for_guest},
+        calls::passing::{Passed, receiving_guest},
     },
 };
 
@@ -53,13 +53,16 @@ impl Node {
         }
     }
 
-    /// Returns `true` if a request for this id goes to a guest.
+    /// Returns the alias of the guest to which a request for this id goes, if it goes to one.
     #[inline]
-    pub(crate) fn leads_to_guest(&self, target: &ActorId) -> bool {
-        let inner = &self.inner;
-        let is_service_of_guest = || inner.extensions.route(target).is_some_and(|route| route.leads_to_aliases(target));
-        self.guest_at(target.node()).is_some()
-            || (inner.guests.has_services.load(Ordering::Relaxed) && is_service_of_guest())
+    pub(crate) fn guest_behind(&self, target: &ActorId) -> Option<NodeId> {
+        if let Some(guest) = self.guest_at(target.node()) {
+            return Some(guest.alias);
+        }
+        if !self.inner.guests.has_services.load(Ordering::Relaxed) {
+            return None;
+        }
+        self.inner.extensions.route(target)?.guest_behind(target)
     }
 
     /// Returns the link to the node of one of this handle's actors, which is dialed if necessary.
@@ -71,10 +74,10 @@ impl Node {
     }
 
     /// Returns the id with the guest's alias, under which a reference to its actor is encoded. Returns `None` if the plain
-    /// id is encoded: if the actor is not a guest's, or if the message is for a guest.
+    /// id is encoded: if the actor is not a guest's, or if the message is for a guest that may get that id.
     pub(crate) fn alias_of(&self, id: &ActorId) -> Option<ActorId> {
         let guest = self.guest_at(id.node())?;
-        if is_for_guest() {
+        if receiving_guest().is_some_and(|receiver| guest.shows_id_to(&self.inner, receiver)) {
             return None;
         }
         guest.is_alias_used.store(true, Ordering::Relaxed);
@@ -97,6 +100,10 @@ impl Node {
                 *id = ActorId::new(inner.id, NO_INSTANCE);
                 return Self::towards(inner, None);
             };
+            if let Some(owner) = &owner {
+                // The sender may know the actor by its alias.
+                *id = ActorId::new(owner.node, id.instance());
+            }
             return Self::towards(inner, owner);
         }
         let Some(owner) = inner.guests.by_alias.get(&id.node()) else { return self.clone() };
@@ -105,16 +112,29 @@ impl Node {
     }
 }
 
-impl Inner {
-    /// Returns `true` if all addresses of a new service stand for connections of guests. If so, also sets
-    /// `has_services`, without which `leads_to_guest` skips the check of services.
-    pub(crate) fn are_aliases(&self, addresses: &[Address]) -> bool {
-        let is_alias = |address| self.peer_at(address).is_some_and(|node| self.guests.by_alias.get(&node).is_some());
-        let are_aliases = addresses.iter().all(is_alias);
-        if are_aliases {
-            self.guests.has_services.store(true, Ordering::Relaxed);
+impl Guest {
+    /// Returns `true` if the guest with the alias `receiver` is sent this guest's actors under their own ids.
+    fn shows_id_to(&self, inner: &Inner, receiver: NodeId) -> bool {
+        if let Some(receiver) = inner.guests.by_alias.get(&receiver)
+            && receiver.node == self.node
+        {
+            return receiver.user == self.user;
         }
-        are_aliases
+        let owner = self.id_owner.get_or_init(|| inner.guests.shown_ids.owner_of(self.node, self.user.clone()));
+        owner.user == self.user
+    }
+}
+
+impl Inner {
+    /// Returns the alias of the first guest, if all addresses of a new service stand for connections of guests. It then also sets
+    /// `has_services`, without which `guest_behind` skips the check of services.
+    pub(crate) fn first_guest_at(&self, addresses: &[Address]) -> Option<NodeId> {
+        let is_alias = |address| self.peer_at(address).is_some_and(|node| self.guests.by_alias.get(&node).is_some());
+        if !addresses.iter().all(is_alias) {
+            return None;
+        }
+        self.guests.has_services.store(true, Ordering::Relaxed);
+        self.peer_at(addresses.first()?)
     }
 }
 

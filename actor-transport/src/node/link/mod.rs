@@ -38,12 +38,12 @@ use super::{
     Inner, PeerLink,
     actors::watches::Watches,
     calls::{
+        admission::{Admitted, admit_request},
         callee_versions::CalleeVersions,
         passing::{Passed, for_guest},
     },
     connect::{
         identity::PeerIdentity,
-        login::USER,
         own_users::NO_USER,
         terms::{MadeBy, Side, Terms},
         tokens::OwnToken,
@@ -158,7 +158,7 @@ impl PeerLink {
 
     /// Returns the user that the program has given to the connection.
     pub(crate) fn user(&self) -> Option<&str> {
-        self.caller()?.metadata_value(USER)
+        self.caller()?.user()
     }
 
     /// Returns the hash of the user as whom the peer runs this node's calls, or `NO_USER`. `None` if it has not said.
@@ -271,7 +271,7 @@ impl PeerLink {
             let peer = Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
                 .with_values(terms.values);
             let peer = self.with_check_of_references(peer);
-            let metadata = terms.user.iter().map(|user| compat::metadata_link(USER, &user.name)).collect();
+            let metadata = terms.user.iter().map(|user| compat::metadata_link(compat::USER, &user.name)).collect();
             let of_user = CallScope::from_links(metadata, Some(peer.clone()));
             let _ = self.caller.set(of_user.unwrap_or_else(|| CallScope::of_peer(peer)));
             let _ = self.identity.set(identity);
@@ -402,7 +402,7 @@ impl PeerLink {
     /// references and errors are encoded as a guest may see them.
     #[inline]
     pub(crate) fn first_notes(&self) -> Option<Vec<Passed>> {
-        if self.guest.is_some() { Some(for_guest()) } else { None }
+        Some(for_guest(self.guest.as_ref()?.alias))
     }
 
     /// Checks that the peer may call a method or constructor.
@@ -415,9 +415,9 @@ impl PeerLink {
     }
 
     /// Checks that the peer may use a method without calling it, by a post or a subscription.
-    pub(crate) fn may_use(&self, method: &MethodInfo) -> Result<(), SystemError> {
+    pub(crate) fn may_use(&self, method: &MethodInfo) -> Result<Admitted, SystemError> {
         self.may_call(method)?;
-        super::calls::admission::admit_request(self, method)
+        admit_request(self, method)
     }
 
     /// Calls the `authorize` hook. Without a hook, peers without a certificate on a transport that uses certificates

@@ -16,15 +16,15 @@ pub(super) struct Audience {
 }
 
 struct Seats {
-    /// The number of subscriptions of each user.
-    users: HashMap<Arc<str>, usize>,
+    /// The number of subscriptions of each user, and of those that name none.
+    users: HashMap<Option<Arc<str>>, usize>,
     are_present: bool,
 }
 
 /// One subscription of a user, until this is dropped.
 pub(super) struct Seat {
     audience: Arc<Audience>,
-    user: Arc<str>,
+    user: Option<Arc<str>>,
 }
 
 impl Audience {
@@ -33,12 +33,12 @@ impl Audience {
     }
 
     /// Adds a subscription of a user. Only the user's first one is reported to the feed.
-    pub(super) fn join(self: &Arc<Self>, user: Arc<str>) -> Seat {
+    pub(super) fn join(self: &Arc<Self>, user: Option<Arc<str>>) -> Seat {
         let mut seats = lock(&self.seats);
         let count = seats.users.entry(user.clone()).or_default();
         *count += 1;
         if *count == 1 && seats.are_present {
-            self.feed.count(&user, 1);
+            self.feed.count(user.as_ref(), 1);
         }
         Seat { audience: self.clone(), user }
     }
@@ -49,7 +49,7 @@ impl Audience {
         if seats.are_present != are_present {
             let change = if are_present { 1 } else { -1 };
             for user in seats.users.keys() {
-                self.feed.count(user, change);
+                self.feed.count(user.as_ref(), change);
             }
         }
         std::mem::replace(&mut seats.are_present, are_present)
@@ -66,7 +66,7 @@ impl Drop for Seat {
         }
         seats.users.remove(&self.user);
         if seats.are_present {
-            self.audience.feed.count(&self.user, -1);
+            self.audience.feed.count(self.user.as_ref(), -1);
         }
     }
 }

@@ -22,14 +22,14 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::watch::{Notice, Opening, Update, handlers, open};
+use super::watch::{Notice, OWN_USER, Opening, Update, handlers, open};
 use crate::{
     Streaming,
     extensions::{
         cluster::state::board,
         entities::{placement::owner_of, search::Whereabouts, table::Entities},
     },
-    node::{Inner, Node, calls::operation::Handler, extension::Extension, runtimes::before},
+    node::{Inner, Node, calls::operation::Handler, connect::terms::Side, extension::Extension, runtimes::before},
     weak_table::WeakTable,
 };
 
@@ -126,22 +126,38 @@ impl Feed {
         check
     }
 
-    /// Adds `more` to the number of a user's subscriptions. Only the first and the last one cause an update.
-    pub(super) fn count(&self, user: &Arc<str>, more: isize) {
+    /// Adds `more` to the number of a user's subscriptions. All count for `OWN_USER`, too: a login overrides their users.
+    pub(super) fn count(&self, user: Option<&Arc<str>>, more: isize) {
         self.wishes.send_modify(|wishes| {
-            let before = wishes.users.remove(user).unwrap_or_default();
-            let after = before.saturating_add_signed(more);
-            if after > 0 {
-                wishes.users.insert(user.clone(), after);
-            }
-            if before == 0 || after == 0 {
-                wishes.unsent.insert(user.clone());
+            wishes.count(&OWN_USER.into(), more);
+            if let Some(user) = user {
+                wishes.count(user, more);
             }
         });
+    }
+
+    /// Returns `true` if the entity's node may give a user to a subscription that names none, and that can be seen at once.
+    pub(super) fn may_name_user(&self, inner: &Inner, method: &MethodInfo) -> bool {
+        let state = self.state.borrow().clone();
+        let Some(Place::There(actor)) = &state.place else { return false };
+        let side = inner.peers.attached(actor.node()).and_then(|link| link.side());
+        matches!(side, Some(Side::User(_))) || state.is_reader(method)
     }
 }
 
 impl Wishes {
+    /// Counts subscriptions of a user. Only the first and the last one cause an update.
+    fn count(&mut self, user: &Arc<str>, more: isize) {
+        let before = self.users.remove(user).unwrap_or_default();
+        let after = before.saturating_add_signed(more);
+        if after > 0 {
+            self.users.insert(user.clone(), after);
+        }
+        if before == 0 || after == 0 {
+            self.unsent.insert(user.clone());
+        }
+    }
+
     /// Takes the next batch of users. A pending check goes with the last batch, so that it covers all earlier users.
     fn take_update(&mut self, sent_check: u64) -> Update {
         let users: Vec<_> = self.unsent.iter().take(USERS_TOGETHER).cloned().collect();

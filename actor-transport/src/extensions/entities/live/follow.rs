@@ -7,6 +7,7 @@ use actor_core::{
     ThrownOf,
 };
 use actor_entity::{Cursor, Follower, UNLOADED};
+use actor_wire::compat::USER;
 use futures_util::{FutureExt as _, stream};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
@@ -20,7 +21,7 @@ use super::{
 };
 use crate::{
     Streaming,
-    node::{Node, connect::login::USER, runtimes::before},
+    node::{Node, runtimes::before},
 };
 
 /// The maximum number of lines that are passed on after one check that the method still accepts its reader.
@@ -66,8 +67,10 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
                 let feed = &reader.visit.feed;
                 // The user is present only once the method has accepted it.
                 let are_present = true;
-                let seat = user.map(|user| Audience::new(feed.clone(), are_present).join(user));
-                if seat.is_some() {
+                let has_user =
+                    user.is_some() || feed.may_name_user(&reader.query.system().inner, reader.query.method());
+                let seat = Audience::new(feed.clone(), are_present).join(user);
+                if has_user {
                     let check = feed.ask_check();
                     drop(feed.state.clone().wait_for(|state| state.checked >= check).await);
                 }

@@ -138,8 +138,9 @@ impl Node {
         let checking = async {
             // An older value could admit a user whom the method refuses by now.
             status.wait_for(|status| status.checked >= visit.check).await?;
-            seat = user.map(|user| query.audience.join(user));
-            if seat.is_some() && matches!(&*query.latest.borrow(), Some(Ok(value)) if !value.is_error) {
+            let has_user = user.is_some() || visit.feed.may_name_user(&self.inner, method);
+            seat = Some(query.audience.join(user));
+            if has_user && matches!(&*query.latest.borrow(), Some(Ok(value)) if !value.is_error) {
                 // The first value already shows its user as present.
                 let check = visit.feed.ask_check();
                 status.wait_for(|status| status.checked >= check).await?;

@@ -12,7 +12,7 @@ use actor_core::{
     BoxFuture, CallError, CallResult, Callable, Codec, DecodeContext, EncodeBuffer, LiveSystem, Method, MethodInfo,
     Never, Place, Postcard, Query, Reply, ResultHandler, Subscribing, SystemError, catch_panic,
 };
-use actor_wire::lock;
+use actor_wire::{compat::USER, lock};
 use bytes::Buf as _;
 use futures_util::{Stream, StreamExt as _, stream};
 
@@ -20,7 +20,6 @@ use super::shared::{LiveRequest, LiveValue};
 use crate::node::{
     Node,
     calls::passing::{Passed, noting},
-    connect::login::USER,
 };
 
 /// The results of a method of an entity, now and after each change: see [`Call::live`](actor_core::Call::live).

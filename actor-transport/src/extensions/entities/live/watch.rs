@@ -3,10 +3,10 @@
 use std::{pin::pin, sync::Arc};
 
 use actor_core::{
-    ActorId, ActorSystem, AnyLocal, As, BoxFuture, InvocationDecoder, InvocationEncoder, Place, RemoteCall,
+    ActorId, ActorSystem, AnyLocal, As, BoxFuture, InvocationDecoder, InvocationEncoder, NodeId, Place, RemoteCall,
     ResultHandler, SystemError,
 };
-use actor_entity::{EntityId, Progress};
+use actor_entity::{EntityId, Progress, Watch};
 use actor_wire::compat::is_unknown_operation;
 use bytes::Bytes;
 use futures_util::{
@@ -31,7 +31,9 @@ use crate::{
             reply::NodeReply,
         },
         extension::Extension,
+        guests::claims::SpeaksFor,
     },
+    protocol::feature,
 };
 
 /// A peer may watch an entity if it may call a method that it subscribes to.
@@ -44,6 +46,9 @@ const USERS_MAX: usize = 100_000;
 const USER_LENGTH_MAX: usize = 4096;
 /// The methods that a request may name.
 const METHODS_MAX: usize = 64;
+
+/// Stands for the user of all subscriptions of a node, whose name only the entity's node knows.
+pub(super) const OWN_USER: &str = "";
 
 /// The request to watch an entity.
 #[derive(Serialize, Deserialize)]
@@ -98,10 +103,12 @@ pub(super) async fn open(
         let opening = opening.clone();
         Box::pin(async move {
             let Some(actor) = there else {
-                return watch(&node.inner, &id, opening().1).map(|(entity, notices)| (Place::Here(entity), notices));
+                let (entity, watch) = watch(&node.inner, &id)?;
+                return Ok((Place::Here(entity), notices(watch, without_own_user(opening().1))));
             };
             let request = || {
                 let (mut methods, updates) = opening();
+                let updates = as_sent_to(&node.inner, actor.node(), updates);
                 methods.truncate(METHODS_MAX);
                 Request { kind: id.kind().into(), key: id.key().into(), methods, updates }
             };
@@ -162,9 +169,7 @@ fn serve(link: &Arc<PeerLink>, body: &Bytes) -> Result<Opened, SystemError> {
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
     let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
     Entities::of(&link.inner).check_access(link, id.kind())?;
-    // Only a trusted peer without a user, such as a gateway's node, may report any user as present.
-    let updates = if link.speaks_for_all() { updates } else { only_of_user(updates, link.user()) };
-    let (entity, notices) = watch(&link.inner, &id, updates)?;
+    let (entity, watch) = watch(&link.inner, &id)?;
     let name = || format!("a live method of {id}");
     let may_use = |method| link.may_use(method).map_err(|refusal| renamed(refusal, method, &name()));
     let mut known = methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash));
@@ -179,7 +184,11 @@ fn serve(link: &Arc<PeerLink>, body: &Bytes) -> Result<Opened, SystemError> {
             allowed = may_use(method);
         }
     }
-    allowed?;
+    let updates = match link.speaks_for(allowed?.user.as_deref()) {
+        SpeaksFor::All => without_own_user(updates),
+        SpeaksFor::Only(user) => only_of_user(updates, user),
+    };
+    let notices = notices(watch, updates);
     let number = number(&link.inner, &id, &entity).instance();
     // The subscriber reads the entity by this number, and holds no reference. So a guest needs a pass, which the
     // closure below keeps for as long as the stream exists.
@@ -187,24 +196,59 @@ fn serve(link: &Arc<PeerLink>, body: &Bytes) -> Result<Opened, SystemError> {
     Ok((number, Streaming::endless(notices.inspect_ok(move |_| _ = &pass))))
 }
 
-/// Returns updates that list no other user than this one as present.
-fn only_of_user(updates: Streaming<Update>, user: Option<&str>) -> Streaming<Update> {
-    let own = user.map(String::from);
+/// Returns the updates for a peer. An earlier release would list `OWN_USER` as a user without a name.
+fn as_sent_to(inner: &Arc<Inner>, host: NodeId, updates: Streaming<Update>) -> Streaming<Update> {
+    let inner = inner.clone();
     Streaming::endless(updates.map_ok(move |mut update| {
-        update.users.retain(|(user, _)| Some(user) == own.as_ref());
+        // The peer may not be connected yet when the request is made.
+        let features = inner.peers.attached(host).and_then(|link| link.features());
+        if features.is_none_or(|features| features & feature::OWN_PRESENCE == 0) {
+            update.users.retain(|(user, _)| user != OWN_USER);
+        }
         update
     }))
 }
 
-/// Watches an entity of this node. Each update, and each change of the entity, yields a notice. Updates are applied
-/// only while the notices are polled, so `serve` can still refuse the peer after this call.
-fn watch(
-    inner: &Inner,
-    id: &EntityId,
-    updates: Streaming<Update>,
-) -> Result<(AnyLocal<Node>, Streaming<Notice>), SystemError> {
+/// Returns the updates of a node that names its users itself.
+fn without_own_user(updates: Streaming<Update>) -> Streaming<Update> {
+    Streaming::endless(updates.map_ok(|mut update| {
+        update.users.retain(|(user, _)| user != OWN_USER);
+        update
+    }))
+}
+
+/// Returns updates that list no other user than this one as present. An earlier release reports it only by its name.
+fn only_of_user(updates: Streaming<Update>, user: Option<&str>) -> Streaming<Update> {
+    let own = user.map(String::from);
+    let mut has_subscriptions = false;
+    let mut is_named = false;
+    Streaming::endless(updates.map_ok(move |mut update| {
+        let was_present = has_subscriptions || is_named;
+        for (user, is_present) in update.users.drain(..) {
+            if user == OWN_USER {
+                has_subscriptions = is_present;
+            } else if Some(&user) == own.as_ref() {
+                is_named = is_present;
+            }
+        }
+        let is_present = has_subscriptions || is_named;
+        if let Some(own) = &own
+            && is_present != was_present
+        {
+            update.users.push((own.clone(), is_present));
+        }
+        update
+    }))
+}
+
+/// Watches an entity of this node.
+fn watch(inner: &Inner, id: &EntityId) -> Result<(AnyLocal<Node>, Watch), SystemError> {
     let host = Entities::of(inner).host(id.kind());
-    let (entity, watch) = host.and_then(|host| host.watch(id.key())).ok_or_else(|| moving(id))?;
+    host.and_then(|host| host.watch(id.key())).ok_or_else(|| moving(id))
+}
+
+/// Applies the updates to a watch. Each of them, and each change of the entity, yields a notice.
+fn notices(watch: Watch, updates: Streaming<Update>) -> Streaming<Notice> {
     let notices = stream::unfold((watch, updates, 0), |(mut watch, mut updates, mut checked)| async move {
         let update = match select(pin!(updates.next()), pin!(watch.changed())).await {
             Either::Left((update, _)) => update?.ok()?,
@@ -222,5 +266,5 @@ fn watch(
         };
         Some((notice, (watch, updates, checked)))
     });
-    Ok((entity, Streaming::endless(notices)))
+    Streaming::endless(notices)
 }
