@@ -230,6 +230,9 @@ pub enum Goodbye {
     /// The peer broke the protocol or was unreachable. The text says how.
     #[error("{0}")]
     Protocol(Box<str>),
+    /// The user of the connection has logged out. If the node connects again, it does so as a new guest.
+    #[error("the user has logged out")]
+    LoggedOut,
     /// A code from a later version of the protocol.
     #[error("code {code}: {text}")]
     Other {
@@ -252,6 +255,7 @@ impl Goodbye {
             2 => Self::Duplicate,
             3 => Self::DeclaredDead,
             4 => Self::Protocol(text.into()),
+            5 => Self::LoggedOut,
             code => Self::Other { code, text: text.into() },
         }
     }
@@ -264,6 +268,8 @@ impl Goodbye {
             Self::Duplicate => (2, ""),
             Self::DeclaredDead => (3, ""),
             Self::Protocol(text) => (4, clip(text, GOODBYE_TEXT_LENGTH_MAX)),
+            // Earlier releases show the text.
+            Self::LoggedOut => (5, "the user has logged out"),
             Self::Other { code, text } => (*code, clip(text, GOODBYE_TEXT_LENGTH_MAX)),
         }
     }

@@ -51,7 +51,7 @@ impl<K: Eq + Hash, V> WeakTable<K, V> {
     }
 
     /// Returns the value for a key, or makes one if there is none that `is_usable`.
-    pub(crate) fn get_usable_or_add(&self, key: K, is_usable: fn(&V) -> bool, make: impl FnOnce() -> V) -> Arc<V> {
+    pub(crate) fn get_usable_or_add(&self, key: K, is_usable: impl Fn(&V) -> bool, make: impl FnOnce() -> V) -> Arc<V> {
         let mut values = lock(&self.values);
         if let Some(value) = values.get(&key).and_then(Weak::upgrade)
             && is_usable(&value)

@@ -26,6 +26,8 @@ pub struct RareFields {
     /// `true` for the call by which a subscription reads an entity. An overloaded entity does not refuse it: it is repeated until
     /// it has run, and so would only lose its place in the queue.
     pub is_live: bool,
+    /// Tells a node under which of its logins the first attempt of a repeated call was made. It is not sent.
+    pub login_stamp: Option<u64>,
 }
 
 impl RareFields {

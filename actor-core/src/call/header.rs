@@ -87,6 +87,7 @@ impl Header {
             self.with_rare(|rare| {
                 rare.credential = None;
                 rare.once = None;
+                rare.login_stamp = None;
                 rare.is_json = false;
             });
         }

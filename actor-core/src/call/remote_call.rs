@@ -71,8 +71,8 @@ impl RemoteCall {
     /// Returns what the callee's system has to know about this call.
     #[must_use]
     pub fn header(&self) -> CallHeader {
-        // Each field is named, so that a new option cannot be forgotten here. Only a node has JSON and live values.
-        let RareFields { credential, trace: _, once: _, is_json: _, is_live: _ } =
+        // Each field is named, so that a new option cannot be forgotten here. Only a node has JSON, live values and logins.
+        let RareFields { credential, trace: _, once: _, is_json: _, is_live: _, login_stamp: _ } =
             self.rare.as_deref().cloned().unwrap_or_default();
         CallHeader {
             timeout: self.timeout,

@@ -270,6 +270,7 @@ async fn repeat_untyped<S: ActorSystem>(
         }
     };
     let mut deadline = header.end();
+    let login_stamp = system.internals().map(|node| node.login_stamp());
     let given = by.map(|by| given_id(by, callee, info, repeated)).transpose()?;
     #[cfg_attr(not(feature = "keys"), expect(unused_mut))]
     let mut pending = UnansweredCall::new(system, id, given);
@@ -294,7 +295,10 @@ async fn repeat_untyped<S: ActorSystem>(
             let call = repeated.call();
             let encoder = record_with(system, id, info, &mut |encoder| call.record(encoder))?;
             let mut attempt = header.clone();
-            attempt.with_rare(|rare| rare.once = Some(pending.id()));
+            attempt.with_rare(|rare| {
+                rare.once = Some(pending.id());
+                rare.login_stamp = login_stamp;
+            });
             callee.add_credential(&mut attempt);
             let mut reply = limit_call(system, header.timeout, call.send(system, id, encoder, attempt, Waker::noop()));
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await

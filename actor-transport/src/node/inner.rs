@@ -26,6 +26,7 @@ use super::{
     extension::Extensions,
     guests::{Guest, Guests},
     link::memory::Memory,
+    own_logins::OwnLogins,
     runtimes::{Runtimes, before, runtime_has_ended},
 };
 use crate::{
@@ -72,6 +73,7 @@ impl Inner {
             connector,
             peers: Peers::default(),
             guests: Guests::default(),
+            own_logins: OwnLogins::default(),
             actors: Actors::new(kept.clone()),
             kept,
             lent: LentActors::default(),

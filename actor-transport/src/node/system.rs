@@ -106,8 +106,17 @@ impl ActorSystem for Node {
     ) -> Awaited<'a, Self> {
         let target = *target;
         let types = Some(types);
-        let request =
-            Request { target, method, types, header, arguments, is_one_way: false, is_new: true, is_attempt: false };
+        let request = Request {
+            target,
+            method,
+            types,
+            header,
+            arguments,
+            is_one_way: false,
+            is_new: true,
+            is_attempt: false,
+            stamp: None,
+        };
         self.begin_call(request, waker)
     }
 
@@ -272,6 +281,10 @@ impl Internals<Self> for Node {
                 None => self.inner.peers.is_lost(id.node()),
             },
         }
+    }
+
+    fn login_stamp(&self) -> u64 {
+        self.inner.own_logins.stamp()
     }
 
     fn hold_name(&self, id: &ActorId) -> Option<Hold> {

@@ -177,7 +177,7 @@ mod tests {
                 is_live: bits & 8 != 0,
                 once: (bits & 2 != 0).then_some(OnceId { caller: 1, number: 2, oldest: 1 }),
                 credential: [None, Some(""), Some(&*"\0".repeat(300))][bits / 16].map(Credential::new),
-                trace: None,
+                ..RareFields::default()
             };
             let parent = (bits & 4 != 0).then(calls);
             let chain = encode_chain(parent.clone(), &written);

@@ -108,6 +108,7 @@ fn pass_on(
                 is_one_way: false,
                 is_new: true,
                 is_attempt: false,
+                stamp: None,
             };
             match node.send(request, Waker::noop()).await {
                 Ok(Reply::OfPeer { link, body, elapsed, .. }) => {

@@ -120,7 +120,9 @@ impl Node {
         let _closure = addresses.to_dial().map(|dial| dial.lend_to(&self.inner)).transpose()?;
         let shared = self.share_role(kind, addresses.into_addresses()?, name, expected)?;
         // The reference holds the role from now on.
-        Ok(ActorRef::remote(self, shared.role().id))
+        let reference = ActorRef::remote(self, shared.role().id);
+        shared.role().note_made();
+        Ok(reference)
     }
 
     /// Does the part of `refer_to_role` that needs no type.

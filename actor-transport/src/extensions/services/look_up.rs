@@ -193,7 +193,9 @@ impl Role {
 
 /// Sends a request to the actor that has the name, which may be on this node.
 #[inline(always)]
-pub(super) fn send_to_holder(node: &Node, request: Request, waker: &Waker) -> Sending {
+pub(super) fn send_to_holder(node: &Node, mut request: Request, waker: &Waker) -> Sending {
+    // The login of a role is that of its address, so the request must stay on the link that has answered there.
+    request.stamp = None;
     if !IN_PAGE && request.target.node() == node.id() {
         Sending::Later(run_here(&node.inner, node.inner.local(&request.target), request))
     } else {

@@ -58,6 +58,9 @@ enum SharedRole {
     Replicas(Arc<Replicas>),
 }
 
+/// A role as a reference holds it. Pending requests keep the role, too, but only references keep its login.
+struct HeldRole(SharedRole);
+
 impl Services {
     fn get(&self, id: &ActorId) -> Option<SharedRole> {
         match RoleKind::of(id)? {
@@ -90,13 +93,6 @@ impl Services {
 }
 
 impl SharedRole {
-    fn of_hold(hold: Hold) -> Option<Self> {
-        match hold.downcast() {
-            Ok(service) => Some(Self::Service(service)),
-            Err(hold) => hold.downcast().ok().map(Self::Replicas),
-        }
-    }
-
     fn role(&self) -> &Role {
         match self {
             Self::Service(service) => &service.role,
@@ -105,10 +101,16 @@ impl SharedRole {
     }
 
     fn into_hold(self) -> Hold {
-        match self {
-            Self::Service(service) => service,
-            Self::Replicas(replicas) => replicas,
-        }
+        let role = self.role();
+        role.inner.own_logins.record(|table| table.add_reference(&role.addresses));
+        Arc::new(HeldRole(self))
+    }
+}
+
+impl Drop for HeldRole {
+    fn drop(&mut self) {
+        let role = self.0.role();
+        role.inner.own_logins.record(|table| table.remove_reference(&role.addresses));
     }
 }
 
@@ -197,7 +199,7 @@ impl Route for Services {
         for passed in references.extract_if(.., |passed| matches!(passed, Passed::Actor { id, .. } if self.claims(id)))
         {
             if let Passed::Actor { id, keep: Some(KeepAlive::Routed(kept)) } = passed
-                && let Some(shared) = SharedRole::of_hold(kept)
+                && let Some(HeldRole(shared)) = kept.downcast_ref()
                 && link.features().is_none_or(|features| features & ENTITY_NAMES != 0)
             {
                 names.insert(id.node(), &shared.role().description());

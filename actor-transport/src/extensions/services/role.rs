@@ -10,7 +10,11 @@ use actor_wire::lock;
 
 use crate::{
     Address,
-    node::{Inner, connect::closure::Closure},
+    node::{
+        Inner,
+        connect::closure::Closure,
+        own_logins::{Stamp, service_addresses::Spread},
+    },
 };
 
 /// The instance numbers in the ids of roles. Actors are counted from one, and do not get that far.
@@ -59,6 +63,7 @@ impl Role {
         if let Some(closure) = &closure {
             closure.add_service();
         }
+        inner.own_logins.record(|table| table.services.add_role(&addresses, spread_of(&id)));
         Self {
             id,
             inner: inner.clone(),
@@ -103,6 +108,16 @@ impl Role {
         describe(&self.addresses, &self.name)
     }
 
+    /// Records that the program itself has made a reference to the role. Its addresses may then replace a login.
+    pub(super) fn note_made(&self) {
+        self.inner.own_logins.record(|table| table.note_service(&self.addresses));
+    }
+
+    /// Returns the first stamp of the requests whose login has not ended.
+    pub(super) fn first_stamp(&self) -> Stamp {
+        self.inner.own_logins.read(|table| table.first_at(&self.addresses))
+    }
+
     pub(super) fn expected(&self) -> Option<ExpectedType> {
         *lock(&self.expected)
     }
@@ -110,6 +125,7 @@ impl Role {
 
 impl Drop for Role {
     fn drop(&mut self) {
+        self.inner.own_logins.record(|table| table.services.remove_role(&self.addresses, spread_of(&self.id)));
         if let Some(closure) = self.closure.take() {
             closure.linger(&self.inner);
         }
@@ -141,6 +157,10 @@ impl RoleKind {
         };
         ActorId::new(NodeId::from_bits(half(0) << 64 | half(1)), instance)
     }
+}
+
+fn spread_of(id: &ActorId) -> Spread {
+    if RoleKind::of(id) == Some(RoleKind::Replicas) { Spread::AllAtOnce } else { Spread::OneAtATime }
 }
 
 /// Joins the addresses and the name: a zero byte follows each address, and another one precedes the name.

@@ -181,6 +181,7 @@ impl<A: Payload, R: Payload> Operation<A, R> {
             is_one_way: false,
             is_new: false,
             is_attempt: false,
+            stamp: None,
         })
     }
 }

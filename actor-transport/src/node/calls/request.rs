@@ -6,7 +6,7 @@ use actor_core::{ActorId, Header, MethodInfo, MethodTypes, RemoteCall};
 use actor_wire::{KeptMessage, lock};
 
 use super::{arguments::NodeEncoder, passing::Passed};
-use crate::node::{Node, actors::lent::KeepAlive};
+use crate::node::{Node, actors::lent::KeepAlive, own_logins::Stamp};
 
 /// A call or a one-way message. `A` holds its encoded arguments.
 pub(crate) struct Request<A = NodeEncoder> {
@@ -21,6 +21,9 @@ pub(crate) struct Request<A = NodeEncoder> {
     pub(crate) is_new: bool,
     /// `true` if a forwarder may send the request again. It then counts the call's failure, once that is final.
     pub(crate) is_attempt: bool,
+    /// Says under which login the request was made. `Node::send` sets it. An attempt without one may use only the link that its
+    /// handle remembers, whose login the sender has checked.
+    pub(crate) stamp: Option<Stamp>,
 }
 
 impl Request {
@@ -28,16 +31,26 @@ impl Request {
     pub(crate) fn of(target: ActorId, method: &'static MethodInfo, arguments: NodeEncoder, call: RemoteCall) -> Self {
         let types = call.types;
         let header = call.into_header();
-        Self { target, method, types, header, arguments, is_one_way: false, is_new: false, is_attempt: false }
+        Self {
+            target,
+            method,
+            types,
+            header,
+            arguments,
+            is_one_way: false,
+            is_new: false,
+            is_attempt: false,
+            stamp: None,
+        }
     }
 
     /// Returns a request that can be sent several times.
     #[inline(always)]
     pub(crate) fn keep(self) -> Request<KeptArguments> {
-        let Self { target, method, types, header, arguments, is_one_way, .. } = self;
+        let Self { target, method, types, header, arguments, is_one_way, stamp, .. } = self;
         let references = arguments.references.map(KeptReferences::new);
         let arguments = KeptArguments { body: arguments.body.keep(), references };
-        Request { target, method, types, header, arguments, is_one_way, is_new: false, is_attempt: true }
+        Request { target, method, types, header, arguments, is_one_way, is_new: false, is_attempt: true, stamp }
     }
 }
 
@@ -52,11 +65,11 @@ impl Request<KeptArguments> {
     /// Returns a copy for one attempt. The first one takes the streams, so a request with streams cannot be repeated.
     #[inline(always)]
     pub(crate) fn copy_for(&self, target: ActorId) -> Request {
-        let Self { method, types, is_one_way, is_new, is_attempt, .. } = *self;
+        let Self { method, types, is_one_way, is_new, is_attempt, stamp, .. } = *self;
         let KeptArguments { body, references } = &self.arguments;
         let references = references.as_deref().and_then(KeptReferences::copy);
         let arguments = NodeEncoder { body: body.copy(), references, failed: None };
-        Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new, is_attempt }
+        Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new, is_attempt, stamp }
     }
 
     pub(crate) fn has_streams(&self) -> bool {

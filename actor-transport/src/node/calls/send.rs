@@ -25,6 +25,7 @@ use crate::{
     node::{
         Inner, Node, PeerLink,
         forwarder::Forwarded,
+        own_logins::{Stamp, login_ended, succession::Reached},
         runtimes::before,
         streams::remote::{end_with_call, is_stream_list},
     },
@@ -39,6 +40,9 @@ impl Node {
     pub(crate) fn send(&self, mut request: Request, waker: &Waker) -> Sending {
         let inner = &self.inner;
         let target = request.target;
+        if !request.is_attempt {
+            request.stamp = Some(inner.own_logins.stamp_of(&request.header));
+        }
         if self.known_link(target.node()).is_none() {
             if let Some(route) = inner.extensions.route(&target) {
                 // The node on which the method will run is not known yet.
@@ -47,6 +51,11 @@ impl Node {
             } else if target.node() == inner.id {
                 return Sending::Later(failed(not_here(inner, &request)));
             }
+        }
+        if inner.has_succession_at(target.node())
+            && let Some(stamp) = request.stamp
+        {
+            return Sending::Later(self.clone().send_after_succession(request, stamp));
         }
         if !IN_PAGE && (inner.is_behind() || request.header.is_json()) {
             return Sending::Later(self.clone().send_later(request));
@@ -60,6 +69,17 @@ impl Node {
         Box::pin(TypedReply { inner: &self.inner, method: request.method, sending: self.send(request, waker) })
     }
 
+    /// Sends a request once it is known which login it has to use.
+    #[cold]
+    fn send_after_succession(self, request: Request, stamp: Stamp) -> Replying {
+        let inner = self.inner.clone();
+        let header = request.header.times();
+        let server = request.target.node();
+        let reached = if request.is_attempt { Reached::ByName } else { Reached::ByReference };
+        let sending = Box::pin(async move { self.send_later(request).await });
+        Box::pin(async move { inner.after_succession(server, (stamp, reached), &header, sending).await })
+    }
+
     /// Sends a request that has to wait first. After a stall of the runtime, it waits until the node has caught up with
     /// its connections. A call in JSON waits until the peer is known to take JSON.
     #[cold]
@@ -68,13 +88,17 @@ impl Node {
         let header = request.header.clone();
         request.is_new = false;
         let sending = Box::pin(async move {
-            if request.header.is_json() {
+            if !IN_PAGE && request.header.is_json() {
                 let checked = self.check_json(request.target.node(), request.method, &request.header).await;
                 checked.map_err(|error| SentCall::of(&request).failed(&self.inner, error))?;
             }
             self.send_to_peer(&mut request, Waker::noop()).await
         });
-        if inner.is_behind() { Box::pin(async move { inner.in_turn(&header, sending).await }) } else { sending }
+        if inner.is_behind() {
+            Box::pin(async move { inner.connector.catching_up.requests.in_turn(&inner, &header, sending).await })
+        } else {
+            sending
+        }
     }
 
     /// Waits for the connection to a node, and checks that it takes calls in JSON.
@@ -115,17 +139,31 @@ impl Node {
         let node = request.target.node();
         let link = match self.known_link(node) {
             Some(link) => link.clone(),
-            None => self.link_to(node).inspect(|link| self.remember_link(link))?,
+            None => self.find_link(node, request.stamp)?,
         };
         // After the link is found, because a change of the user is recorded before its connection begins.
-        let users = &self.inner.connector.own_users;
-        if users.has_changed() {
-            users.check(node, users.made_at(&request.header))?;
+        if let Some(stamp) = request.stamp {
+            link.check_login(stamp)?;
         }
         if LevelFilter::current() >= LevelFilter::DEBUG {
             self.note_address(node);
         }
         Ok(link)
+    }
+
+    /// Returns the link for a request whose handle knows no open one.
+    #[inline(never)]
+    fn find_link(&self, node: NodeId, stamp: Option<Stamp>) -> Result<Arc<PeerLink>, SystemError> {
+        match (stamp, self.link.get()) {
+            // The next link may have another login. The closed one refuses the attempt, and its sender looks again.
+            (None, Some(closed)) if closed.peer() == node => return Ok(closed.clone()),
+            // A request from before a logout must not dial.
+            (Some(stamp), _) if stamp < self.inner.own_logins.read(|table| table.first_of(node).by_server) => {
+                return Err(login_ended());
+            }
+            _ => {}
+        }
+        self.link_to(node).inspect(|link| self.remember_link(link))
     }
 
     /// Adds the address of a called node to the span of the call.

@@ -21,7 +21,6 @@ use super::{
     entrance::{ConnectionSlot, Entrance},
     identity::check,
     login::{PendingUser, log_in},
-    own_users::{NO_USER, hash_of_user},
     refused::RefusedReason,
     terms::{MadeBy, Side, Standing, Terms},
     turns::HandshakeTurn,
@@ -34,6 +33,7 @@ use crate::{
             guard::{LinkGuard, LinkTask},
             reader,
         },
+        own_logins::{NO_USER, hash_of_user},
         runtimes::before,
     },
     protocol::{CloseReason, Goodbye, Handshake, HandshakeError, PeerHello, Progress, Reject, feature, survives},
@@ -168,6 +168,7 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<
         inner.check_loans();
         accepted
     } else {
+        inner.note_dial_back(hello.node);
         // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
         let accepted = inner.peers.take_connection(inner, hello, survives(hello.node, inner.id))?;
         if terms.has_user() {

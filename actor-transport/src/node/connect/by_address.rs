@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     Address,
-    node::{Inner, NodeStage, PeerLink},
+    node::{Inner, NodeStage, PeerLink, own_logins::login_ended},
 };
 
 /// For how long the IP addresses of a host are used to try each of its servers.
@@ -108,6 +108,7 @@ impl Inner {
     /// Returns the link for an endpoint. Concurrent requests share one dial, which has its own task and so outlives them.
     async fn share_dial(self: &Arc<Self>, endpoint: Endpoint, reuses_failure: ReusesFailure) -> Linked {
         let asked_at = now();
+        let stamp = self.own_logins.stamp();
         let address = endpoint.address.clone();
         let fails = |why: &str| not_connected(address.as_str(), why.into());
         self.caught_up().await;
@@ -124,16 +125,18 @@ impl Inner {
             return Ok(link);
         } else if let Some(failed) = failed.as_ref().filter(|failed| reuses_failure(failed, asked_at)) {
             // The next dial may log in as another user, and must not run the requests that have waited for it.
-            if backoff::is_raised(&self.limits) && !self.connector.known_at.is_denied(&address) {
-                self.connector.own_users.note_pause_at(&address);
-            }
+            self.note_outage_at(&address);
             return Err(failed.error.clone());
         }
         let (sender, linked) = oneshot::channel();
         let inner = self.clone();
         self.runtimes.serve(Box::pin(async move {
             let begun = now();
-            let Some(linked) = inner.unless_closed(inner.dial_endpoint(&endpoint)).await else { return };
+            let has_logged_out = || inner.has_logged_out(&endpoint.address, stamp);
+            let dialing = inner.own_logins.unless(&has_logged_out, Box::pin(inner.dial_endpoint(&endpoint)));
+            let Some(linked) = inner.unless_closed(dialing).await else { return };
+            // This is no failure of the address, so the requests after the logout do not get it.
+            let Some(linked) = linked else { return drop(sender.send(Err(login_ended()))) };
             inner.connector.known_at.end_doubt(&endpoint);
             *failed = match &linked {
                 Ok(_) => None,
@@ -174,7 +177,7 @@ impl Inner {
     fn other_login(&self, address: &Address) -> SystemError {
         self.connector.known_at.set_denied(address, true);
         let why = "its node is connected already, perhaps as another user; clone the `Dial` or use the address of that \
-             connection, drop the services and references of the former `Dial`, or start a node for each user";
+             connection, call `log_out` for it, or start a node for each user";
         unauthorized(address.as_str(), why.into())
     }
 
@@ -207,8 +210,13 @@ impl Inner {
         self.connector.known_at.set(endpoint, node);
         if node == self.id {
             return Err(not_connected(address.as_str(), "it is this node itself".into()));
-        } else if self.peers.attached(node).is_some_and(|link| !self.may_use(&link, address)) {
-            return Err(self.other_login(address));
+        } else if let Some(link) = self.peers.attached(node)
+            && !self.may_use(&link, address)
+        {
+            if !self.is_successor(&link, address) {
+                return Err(self.other_login(address));
+            }
+            self.replace_login(&link, address).await?;
         }
         self.peers.answered(node, address);
         let link = self.link_by_id(node)?;
@@ -268,17 +276,43 @@ impl Inner {
                 closure.shares(&link);
                 return Ok(link);
             }
-            let owner = owner.ok_or_else(|| self.other_login(&endpoint.address))?;
-            // The last messages of the former user have to arrive first.
-            timeout(self.limits.dial_time_max, link.round_trip()).await.map_err(|_| try_again())?;
-            if !owner.give_up(&link) {
+            if owner.is_none() && !self.is_successor(&link, &endpoint.address) {
                 return Err(self.other_login(&endpoint.address));
             }
-            // This node may dial the peer as soon as the link has ended. It must then use this closure, and no other.
-            self.peers.answered(node, &endpoint.address);
-            self.peers.retain_addresses(node, |known| *known == endpoint.address || !known.is_of_closure());
-            link.dismiss();
+            self.replace_login(&link, &endpoint.address).await?;
         }
+    }
+
+    /// Returns `true` if the program has changed from the login of a link to this address.
+    fn is_successor(&self, link: &PeerLink, address: &Address) -> bool {
+        let Some(successor) = self.own_logins.read(|table| table.successor_of(link.peer())) else { return false };
+        successor.address == *address && !(successor.is_rival && link.has_references_or_streams())
+    }
+
+    /// Ends a link, so that another address can log in at its peer.
+    ///
+    /// # Errors
+    /// Fails if the program still uses the link's login.
+    async fn replace_login(&self, link: &Arc<PeerLink>, address: &Address) -> Result<(), SystemError> {
+        // The last messages of the former user have to arrive first.
+        let round_trip = timeout(self.limits.dial_time_max, link.round_trip()).await;
+        round_trip.map_err(|_| Failure::Duplicate.at(address.as_str()))?;
+        let owner = self.connector.closures.values().into_iter().find(|closure| closure.has_made(link));
+        if !self.is_successor(link, address)
+            && !link.is_closed()
+            && owner.as_ref().is_none_or(|owner| owner.needs(link))
+        {
+            return Err(self.other_login(address));
+        }
+        if let Some(owner) = owner {
+            owner.give_up();
+        }
+        // This node may dial the peer as soon as the link has ended. It must then use the new login, and no other.
+        let has_user = matches!(link.side(), Some(Side::User(_)));
+        self.peers.answered(link.peer(), address);
+        self.peers.retain_addresses(link.peer(), |known| known == address || !(has_user || known.is_of_closure()));
+        link.dismiss();
+        Ok(())
     }
 
     /// Begins a session with whichever node has answered at an endpoint, and records that it answers there. Returns

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     Address, Connection, IntoAddresses,
     node::{Inner, NodeStage, PeerLink},
-    protocol::{Session, feature},
+    protocol::feature,
 };
 
 /// Pause between checks whether the connection of a closure without services is still needed.
@@ -54,7 +54,8 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 /// has dialed already:
 ///
 /// - It shares that connection if the peer gives neither of the two a [user](crate::Accept::user) or a [value](crate::Accept::with).
-/// - Otherwise it replaces the connection of a `Dial` whose services, references and streams were dropped.
+/// - Otherwise it replaces the connection of a `Dial` whose services were dropped. References and streams keep that connection if it
+///   has no user, or if the program has used both `Dial`s at the same time. [`log_out`](crate::Node::log_out) always ends it.
 /// - Otherwise its calls fail with `Unauthorized`. For several users at once, start several nodes, or use
 ///   [credentials](actor_core::ActorRef::with_credential).
 ///
@@ -249,18 +250,12 @@ impl Closure {
 
     /// Returns `true` if the program may still call through a link with this closure.
     pub(super) fn needs(&self, link: &Arc<PeerLink>) -> bool {
-        let has_references = !link.inner.held.from(link.peer()).is_empty();
-        let has_streams = link.session.peek(Session::stats).streams > 0;
-        self.may_use(link) && (self.services.load(Ordering::Relaxed) > 0 || has_references || has_streams)
+        self.may_use(link) && (self.services.load(Ordering::Relaxed) > 0 || link.has_references_or_streams())
     }
 
-    /// Forgets the closure's link, so that another login can replace it. Returns `false` if the program may still call through it.
-    pub(super) fn give_up(&self, link: &Arc<PeerLink>) -> bool {
-        if self.needs(link) {
-            return false;
-        }
+    /// Forgets the closure's link, so that another login can replace it.
+    pub(super) fn give_up(&self) {
         lock(&self.latest).take();
-        true
     }
 
     /// Counts a service that uses the closure. The service calls `linger` when it is dropped.

@@ -2,7 +2,7 @@
 
 use std::{net::IpAddr, sync::OnceLock};
 
-use actor_core::{LogLimit, OneLine, catch_panic};
+use actor_core::{LogLimit, NodeId, OneLine, catch_panic};
 
 use super::{
     catching_up::CatchingUp,
@@ -12,7 +12,6 @@ use super::{
     known_addresses::KnownAddresses,
     listening::Listening,
     login::Logouts,
-    own_users::OwnUsers,
     refused::{OnRefused, RefusedConnection, RefusedReason},
     resolver::Resolver,
     tokens::Tokens,
@@ -20,7 +19,7 @@ use super::{
 };
 use crate::{
     Address, TransportError,
-    node::link::closing::ClosingLinks,
+    node::{link::closing::ClosingLinks, own_logins::succession::Succession},
     protocol::{Reject, Secret},
     transport::Connection,
     weak_table::WeakTable,
@@ -35,11 +34,12 @@ pub(crate) struct Connector {
     pub(crate) closures: WeakTable<Address, Closure>,
     /// The logins in flight, by arbitrary numbers.
     pub(super) logins: WeakTable<u64, Logouts>,
-    pub(crate) own_users: OwnUsers,
+    /// The changes of this node's own logins that requests wait for, by their servers.
+    pub(crate) successions: WeakTable<NodeId, Succession>,
     pub(super) tokens: Tokens,
     pub(super) resolver: Resolver,
     pub(super) crossings: Crossings,
-    pub(super) catching_up: CatchingUp,
+    pub(crate) catching_up: CatchingUp,
     /// Returns the domain names that a certificate may have in place of the IP address that is dialed. Asked at each
     /// dial, because a discovery may learn its name late.
     pub(crate) service_names: Option<Box<dyn Fn() -> Vec<String> + Send + Sync>>,

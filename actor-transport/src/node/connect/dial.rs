@@ -16,7 +16,6 @@ use super::{
     given::address_of_session,
     identity::{check, is_id_for},
     known_addresses::Endpoint,
-    own_users::NO_USER,
     peers::{DialStage, Ownership},
     refused::RefusedReason,
     terms::{MadeBy, Side, Terms},
@@ -30,6 +29,7 @@ use crate::{
             guard::{LinkGuard, LinkTask},
             reader, writer,
         },
+        own_logins::{NO_USER, Stamp},
         runtimes::before,
     },
     protocol::{
@@ -67,12 +67,15 @@ async fn dial(link: &Arc<PeerLink>) {
     let inner = &link.inner;
     let node = link.peer();
     if let Some(retry_at) = inner.peers.retry_at(node) {
+        // The user may change while calls wait, and another dial may end the pause.
         let pauses = retry_at > now();
+        if pauses {
+            inner.note_outage_of(node);
+        }
         if timeout_at(retry_at.into(), link.settled()).await.is_ok() {
             return;
         } else if pauses {
-            // The user may have changed while calls waited: see `own_users.rs`.
-            inner.connector.own_users.note_pause(node);
+            inner.note_outage_of(node);
         }
     }
     let Some(error) = inner.peers.slow_refusal(node) else { return try_addresses(link).await };
@@ -199,10 +202,9 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
     let mut attempts = 0;
     loop {
         let mut answers = Vec::new();
-        let begun = now();
+        let dialed = inner.own_logins.stamp();
         let connecting: Connecting<'_> = Box::pin(try_sockets(inner, endpoint, Some(node), sessions, &mut answers));
-        let attempt = connecting.await;
-        inner.note_dial(address, begun, &attempt);
+        let attempt = inner.note_dial(address, dialed, connecting.await);
         attempts += 1;
         let answered = match &attempt {
             Ok(_) | Err(Failure::Duplicate) => node,
@@ -256,6 +258,8 @@ pub(crate) struct Connected {
     token: OwnToken,
     /// Kept until the link has the connection.
     open_hello: Option<OpenHello>,
+    /// The address that was dialed, and when that has begun. `None` for a connection that the program has given.
+    dialed: Option<(Address, Stamp)>,
 }
 
 impl Connected {
@@ -268,6 +272,12 @@ impl Connected {
             hello.addresses.clear();
         }
         hello
+    }
+
+    /// Records the user that the peer has named.
+    fn note_login(&self, inner: &Inner, address: &Address, dialed: Stamp) {
+        let server = self.agreed.peer();
+        inner.note_login(address, server.node, server.connection.user.unwrap_or(NO_USER), dialed);
     }
 
     /// Keeps later dials for the same peer from logging in as another user, by another closure or another URL.
@@ -283,6 +293,10 @@ impl Connected {
     /// Begins the session on this connection, unless the link has got another connection in the meantime.
     pub(crate) fn begin(self, link: &Arc<PeerLink>) {
         if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
+            // A logout on another thread may not have found the link yet.
+            if self.dialed.is_some_and(|(address, stamp)| link.inner.has_logged_out(&address, stamp)) {
+                return link.hang_up_with(Goodbye::LoggedOut);
+            }
             link.set_sender(self.sender, self.carries.bulk_streams);
             reader::start(link, self.receiver, self.rest, self.carries);
         }
@@ -373,7 +387,11 @@ impl From<RefusedReason> for Failure {
 impl Inner {
     /// Returns the link to a node. If there is none, creates it and starts to dial. Its peer is trusted.
     pub(crate) fn link_by_id(self: &Arc<Self>, node: NodeId) -> Result<Arc<PeerLink>, SystemError> {
-        let (link, is_new) = self.peers.link(self, node)?;
+        let (link, is_new) = self.peers.link(self, node).inspect_err(|error| {
+            if matches!(error, SystemError::Connect { .. }) {
+                self.note_outage_of(node);
+            }
+        })?;
         if !link.is_trusted() {
             if self.peers.addresses(node).is_empty() {
                 return Err(SystemError::UnknownNode { node });
@@ -391,6 +409,30 @@ impl Inner {
             }));
         }
         Ok(link)
+    }
+
+    /// Records the result of a dial that has begun at `dialed`. Fails it if the program has logged out since.
+    fn note_dial(
+        &self,
+        address: &Address,
+        dialed: Stamp,
+        mut attempt: Result<Connected, Failure>,
+    ) -> Result<Connected, Failure> {
+        if self.has_logged_out(address, dialed) {
+            return Err(Failure::Denied(Goodbye::LoggedOut.to_string()));
+        }
+        self.connector.known_at.set_denied(address, matches!(attempt, Err(Failure::Denied(_))));
+        match &mut attempt {
+            Ok(connection) => {
+                connection.dialed = Some((address.clone(), dialed));
+                connection.note_login(self, address, dialed);
+            }
+            Err(Failure::Replaced(node)) => self.note_answer(address, *node),
+            Err(Failure::Duplicate) => {}
+            Err(Failure::Denied(_)) => self.note_refusal(address),
+            Err(_) => self.note_outage_at(address),
+        }
+        attempt
     }
 
     /// Begins a session on a connection that was not dialed for a link.
@@ -413,8 +455,9 @@ impl Inner {
     ///
     /// An address that has never had a user may only have a proxy that fails for a while. Its subscribers go on dialing.
     pub(crate) fn awaits_login_at(&self, node: NodeId) -> bool {
-        let has_login =
-            |address: &Address| IN_PAGE || address.is_of_closure() || self.connector.own_users.has_had_user_at(address);
+        let has_login = |address: &Address| {
+            IN_PAGE || address.is_of_closure() || self.own_logins.read(|table| table.has_had_login_at(address))
+        };
         self.peers
             .addresses(node)
             .iter()
@@ -462,16 +505,22 @@ pub(super) async fn greet_over(
 ) -> Result<Arc<PeerLink>, SystemError> {
     let remote = connection.remote();
     let time = terms.handshake_time(&inner.limits);
-    let begun = now();
+    // No request has caused this connection, so those that wait for one were made under the former login.
+    inner.own_logins.record(|table| table.note_outage(&|login| inner.peer_at(&login.address).is_some()));
+    let dialed = inner.own_logins.stamp();
     let greeting = timeout(time, shake_hands(&inner, connection, None, 0, terms));
     let connected = inner.unless_closed(greeting).await.ok_or(SystemError::ShuttingDown)?;
     let connected = connected
         .unwrap_or_else(|_| Err(silent_for(time, "handshake_time_max")))
         .map_err(|failure| failure.at(&remote))?;
-    let server = connected.agreed.peer();
-    // No call has caused this connection, so the calls that wait were made before its login, perhaps by another user.
-    inner.connector.own_users.note_pause(server.node);
-    inner.note_login(&address_of_session(server.node)?, begun, server);
+    let server = connected.agreed.peer().node;
+    let address = address_of_session(server)?;
+    if inner.has_logged_out(&address, dialed) {
+        return Err(unauthorized(&remote, Goodbye::LoggedOut.to_string()));
+    }
+    inner.note_outage_of(server);
+    connected.note_login(&inner, &address, dialed);
+    connected.forget_other_logins(&inner, &address);
     inner.adopt(connected).map_err(|reject| not_connected(&remote, reject.to_string()))
 }
 
@@ -489,10 +538,9 @@ pub(super) fn connect<'a>(
     sessions: u64,
 ) -> Connecting<'a> {
     Box::pin(async move {
-        let begun = now();
+        let dialed = inner.own_logins.stamp();
         let attempt = try_sockets(inner, endpoint, expected, sessions, &mut Vec::new()).await;
-        inner.note_dial(&endpoint.address, begun, &attempt);
-        attempt
+        inner.note_dial(&endpoint.address, dialed, attempt)
     })
 }
 
@@ -643,6 +691,7 @@ async fn shake_hands(
                     terms,
                     token,
                     open_hello,
+                    dialed: None,
                 });
             }
             Ok(Some(Progress::Rejected(reject))) => return Err(RefusedReason::RejectedByPeer(reject).into()),

@@ -155,7 +155,7 @@ impl KnownAddresses {
         lock(&self.0).denied.contains(address)
     }
 
-    pub(super) fn set_denied(&self, address: &Address, is_denied: bool) {
+    pub(crate) fn set_denied(&self, address: &Address, is_denied: bool) {
         let denied = &mut lock(&self.0).denied;
         if !is_denied {
             denied.remove(address);

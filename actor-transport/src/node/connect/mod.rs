@@ -16,7 +16,6 @@ pub(crate) mod known_addresses;
 pub(crate) mod listening;
 pub(crate) mod login;
 pub(crate) mod network;
-pub(crate) mod own_users;
 pub(crate) mod peers;
 pub(crate) mod refused;
 pub(crate) mod resolver;

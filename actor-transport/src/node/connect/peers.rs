@@ -458,6 +458,12 @@ impl Peers {
         lock(&self.table).peers.get(&node).map(|peer| peer.addresses.clone()).unwrap_or_default()
     }
 
+    /// Returns the nodes that are dialed at this address.
+    pub(crate) fn with_address(&self, address: &Address) -> Vec<NodeId> {
+        let table = lock(&self.table);
+        table.peers.iter().filter(|(_, peer)| peer.addresses.contains(address)).map(|(node, _)| *node).collect()
+    }
+
     /// Returns whose address this is, as far as this node can tell.
     pub(crate) fn ownership(&self, node: NodeId, address: &Address) -> Ownership {
         match lock(&self.table).peers.get(&node) {

@@ -10,7 +10,7 @@ use actor_core::{BoxFuture, SystemError};
 use actor_wire::{after, lock};
 
 use super::{
-    Locator,
+    Locator, is_of_former_login,
     queue::{Entry, Queued, Stage},
     refuse,
     search::Search,
@@ -18,6 +18,7 @@ use super::{
 use crate::node::{
     Inner, NodeStage,
     calls::send::{Reply, Sending},
+    own_logins::login_ended,
 };
 
 /// Waits for the result of a request's last attempt. If dropped early, withdraws or cancels the request.
@@ -39,7 +40,9 @@ impl Forwarded {
         if inner.stage() == NodeStage::Closed {
             return refuse(inner, forwarder, &request, SystemError::ShuttingDown);
         }
-        let made_at = inner.connector.own_users.made_at(&request.header);
+        if request.stamp != inner.own_logins.stamp() && is_of_former_login(inner, &*locator, request.stamp) {
+            return refuse(inner, forwarder, &request, login_ended());
+        }
         let waker = waker.clone();
         let mut queue = forwarder.queue();
         let destination = match queue.admit(inner, &*locator, &request) {
@@ -49,7 +52,7 @@ impl Forwarded {
                 return refuse(inner, forwarder, &request, error);
             }
         };
-        let entry = Entry::new(queue.next_number(), request, made_at, waker);
+        let entry = Entry::new(queue.next_number(), request, waker);
         let mut has_waker = false;
         if let Some(to) = destination {
             // The order of the locks does not matter here, because no other thread knows the entry yet.
@@ -65,6 +68,12 @@ impl Forwarded {
             }
         } else {
             queue.wait(&entry);
+            // The request causes no dial of its own, and so waits for the same outage as the search.
+            if queue.is_searching && inner.own_logins.has_any() {
+                inner
+                    .own_logins
+                    .record(|table| table.note_outage(&|login| login.has_had_outage_since(queue.search_stamp)));
+            }
             drop(queue);
         }
         Sending::Forwarded(Self { entry: Some(entry), expiry: None, has_waker, locator, inner: inner.clone() })

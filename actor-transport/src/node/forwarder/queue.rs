@@ -14,13 +14,14 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, Header, MethodInfo, Outcome, Pauses, SystemError};
+use actor_core::{ActorId, Header, MethodInfo, NodeId, Outcome, Pauses, SystemError};
 use actor_wire::{Instant, later, lock, now, now_or_never};
 
 use super::{Destination, Forwarder, Locator, RENEWAL_TIME, RequestKind, may_wait};
 use crate::node::{
     Inner,
     calls::send::{Reply, Sending},
+    own_logins::Stamp,
 };
 
 #[derive(Default)]
@@ -46,6 +47,12 @@ pub(crate) struct Queue {
     pub(crate) has_unrepeatable: bool,
     /// `true` while the task of the search runs.
     pub(crate) is_searching: bool,
+    /// When that search has begun, or has last seen a login end.
+    pub(super) search_stamp: Stamp,
+    /// The node on which a search has last found the actor.
+    pub(super) found_on: Option<NodeId>,
+    /// Older requests were made for another user than the one that this node has there.
+    pub(super) first_stamp: Stamp,
     /// `true` if the search has to look for the actor although no request waits.
     pub(super) is_outdated: bool,
     /// `true` from the moment at which the search has found the actor, until it has sent the waiting requests.
@@ -62,6 +69,7 @@ pub(super) struct Queued {
     /// The method for which the statistics count the result, if they do.
     pub(super) method: Option<&'static MethodInfo>,
     pub(super) header: Header,
+    pub(super) stamp: Stamp,
     pub(super) bytes: u64,
     /// Streams can be sent only once.
     pub(super) has_streams: bool,
@@ -75,8 +83,6 @@ type SendAttempt = Box<dyn Fn(Destination, &Waker) -> Sending + Send + Sync>;
 pub(super) struct Entry {
     number: u64,
     pub(super) request: Queued,
-    /// When the call was made. `None` unless this node has had a user at a server.
-    pub(super) made_at: Option<Instant>,
     pub(super) state: Mutex<EntryState>,
 }
 
@@ -95,9 +101,9 @@ pub(super) enum Stage {
 
 impl Entry {
     #[inline]
-    pub(super) fn new(number: u64, request: Queued, made_at: Option<Instant>, waker: Waker) -> Arc<Self> {
+    pub(super) fn new(number: u64, request: Queued, waker: Waker) -> Arc<Self> {
         let state = Mutex::new(EntryState { stage: Stage::Waiting, waker });
-        Arc::new(Self { number, request, made_at, state })
+        Arc::new(Self { number, request, state })
     }
 
     /// Sends a request that has [departed](Queue::depart). Returns `true` if a search has to be started: it confirms a

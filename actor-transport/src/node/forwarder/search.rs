@@ -2,7 +2,7 @@
 
 use std::{mem, pin::pin, sync::Arc};
 
-use actor_core::{Pauses, SystemError};
+use actor_core::{NodeId, Pauses, SystemError};
 use actor_wire::{
     now,
     runtime::{sleep, timeout_at},
@@ -10,7 +10,12 @@ use actor_wire::{
 
 use super::{Destination, Locator, RENEWAL_TIME, RequestKind, queue::Stage};
 use crate::{
-    node::{Inner, connect::backoff, runtimes::before},
+    node::{
+        Inner,
+        connect::backoff,
+        own_logins::{Stamp, login_ended},
+        runtimes::before,
+    },
     waiting::wait_for,
 };
 
@@ -24,38 +29,81 @@ pub(super) struct Search {
 impl Search {
     /// Starts the task, or wakes it. The caller must not hold the lock of an entry.
     pub(super) fn start(inner: &Arc<Inner>, locator: &Arc<dyn Locator>) {
-        if mem::replace(&mut locator.forwarder().queue().is_searching, true) {
+        let mut queue = locator.forwarder().queue();
+        if mem::replace(&mut queue.is_searching, true) {
+            drop(queue);
             return locator.forwarder().changed.notify_waiters();
         }
+        queue.search_stamp = inner.own_logins.stamp();
+        drop(queue);
         let search = Self { inner: inner.clone(), locator: locator.clone(), is_over: false };
         inner.clone().run_until_closed(|_| search.run());
     }
 
-    /// Locates the actor and sends the waiting requests, for as long as there is work. While the actor is lost, each
-    /// attempt after the second miss begins with a pause.
+    /// Locates the actor and sends the waiting requests, for as long as there is work.
     async fn run(mut self) {
         while self.has_work().await {
-            let pause = {
-                let queue = &mut *self.locator.forwarder().queue();
-                if queue.misses <= 1 {
-                    queue.pauses = None;
-                } else if queue.pauses.is_none() {
-                    queue.pauses = Some(backoff::of_search(&self.inner.limits));
-                }
-                if queue.is_lost { queue.pauses.as_mut().map(Pauses::take) } else { None }
-            };
-            if let Some(pause) = pause {
-                sleep(pause).await;
-            }
-            match self.locator.locate(&self.inner).await {
-                Ok(Some(found)) => self.send_waiting(found).await,
-                Ok(None) => {}
-                Err(error) => self.fail_waiting(&error),
+            let has_login_ended = || self.has_login_ended();
+            match self.inner.own_logins.unless(&has_login_ended, self.locate()).await {
+                Some(Ok(Some(found))) => self.send_waiting(found).await,
+                Some(Ok(None)) => {}
+                Some(Err(error)) => self.fail_waiting(Stamp::MAX, &error),
+                None => self.leave_login(),
             }
         }
         if let Some(rest) = self.locator.after_search(&self.inner) {
             rest.await;
         }
+    }
+
+    /// Looks for the actor once. While it is lost, each attempt after the second miss begins with a pause.
+    async fn locate(&self) -> Result<Option<Destination>, SystemError> {
+        let pause = {
+            let queue = &mut *self.locator.forwarder().queue();
+            if queue.misses <= 1 {
+                queue.pauses = None;
+            } else if queue.pauses.is_none() {
+                queue.pauses = Some(backoff::of_search(&self.inner.limits));
+            }
+            if queue.is_lost { queue.pauses.as_mut().map(Pauses::take) } else { None }
+        };
+        if let Some(pause) = pause {
+            sleep(pause).await;
+        }
+        self.locator.locate(&self.inner).await
+    }
+
+    /// Returns `true` if the search, or the first request that waits for it, belongs to a login that has ended.
+    fn has_login_ended(&self) -> bool {
+        let first = self.locator.first_stamp(&self.inner, None);
+        let queue = self.locator.forwarder().queue();
+        queue.search_stamp < first || queue.waiting.values().next().is_some_and(|entry| entry.request.stamp < first)
+    }
+
+    /// Gives up all work for a login that has ended. After a logout, only a new request may dial.
+    fn leave_login(&self) {
+        let stamp = self.inner.own_logins.stamp();
+        self.collect_refusals();
+        self.fail_waiting(self.locator.first_stamp(&self.inner, None), &login_ended());
+        let mut queue = self.locator.forwarder().queue();
+        queue.search_stamp = stamp;
+        queue.unconfirmed = None;
+        queue.is_outdated = false;
+    }
+
+    /// Returns the first stamp of the requests that may go to the node on which the actor was just found.
+    fn first_stamp_at(&self, server: NodeId) -> Stamp {
+        let logins = &self.inner.own_logins;
+        let mut first = self.locator.first_stamp(&self.inner, Some(server));
+        let mut queue = self.locator.forwarder().queue();
+        if let Some(former) = queue.found_on.replace(server)
+            && former != server
+            && logins.has_any()
+        {
+            first = first.max(logins.record(|table| table.move_requests(former, server)));
+        }
+        queue.first_stamp = queue.first_stamp.max(first);
+        queue.first_stamp
     }
 
     /// Returns `true` when the actor has to be located: requests wait, or messages are still in flight or unconfirmed
@@ -95,6 +143,7 @@ impl Search {
     async fn send_waiting(&self, to: Destination) {
         let forwarder = self.locator.forwarder();
         let end = now() + RENEWAL_TIME;
+        let first_stamp = self.first_stamp_at(to.actor.node());
         let (former, leaves_messages) = {
             let mut queue = forwarder.queue();
             if !queue.is_confirmed_for(to.actor) {
@@ -133,16 +182,14 @@ impl Search {
             drop(queue);
             entry.change(|state| match state.stage {
                 Stage::Waiting if entry.is_overdue() => entry.expire(&self.inner, forwarder, state),
-                Stage::Waiting => match self.inner.connector.own_users.check(to.actor.node(), entry.made_at) {
-                    Ok(()) => {
-                        let mut queue = forwarder.queue();
-                        queue.remove(forwarder, &entry);
-                        queue.depart(&entry);
-                        drop(queue);
-                        entry.send(forwarder, to.clone(), state);
-                    }
-                    Err(error) => entry.end(forwarder, state, Some(error)),
-                },
+                Stage::Waiting if entry.request.stamp < first_stamp => entry.end(forwarder, state, Some(login_ended())),
+                Stage::Waiting => {
+                    let mut queue = forwarder.queue();
+                    queue.remove(forwarder, &entry);
+                    queue.depart(&entry);
+                    drop(queue);
+                    entry.send(forwarder, to.clone(), state);
+                }
                 // Its caller has just given up.
                 _ => {}
             });
@@ -162,13 +209,13 @@ impl Search {
         !forwarder.queue().in_flight.is_empty()
     }
 
-    /// Fails the requests that wait now.
-    fn fail_waiting(&self, error: &SystemError) {
+    /// Fails the requests that wait now, and are older than `first_kept`.
+    fn fail_waiting(&self, first_kept: Stamp, error: &SystemError) {
         let forwarder = self.locator.forwarder();
         let waiting: Vec<_> = forwarder.queue().waiting.values().cloned().collect();
         for entry in waiting {
             entry.change(|state| {
-                if matches!(state.stage, Stage::Waiting) {
+                if matches!(state.stage, Stage::Waiting) && entry.request.stamp < first_kept {
                     entry.end(forwarder, state, Some(error.clone()));
                 }
             });
@@ -183,7 +230,7 @@ impl Drop for Search {
             queue.is_searching = false;
             queue.is_sending = false;
             drop(queue);
-            self.fail_waiting(&self.inner.unless_runtime_has_ended(SystemError::ShuttingDown));
+            self.fail_waiting(Stamp::MAX, &self.inner.unless_runtime_has_ended(SystemError::ShuttingDown));
         }
     }
 }

@@ -44,7 +44,6 @@ use super::{
     },
     connect::{
         identity::PeerIdentity,
-        own_users::NO_USER,
         terms::{MadeBy, Side, Terms},
         tokens::OwnToken,
     },
@@ -72,6 +71,7 @@ impl PeerLink {
             peer,
             guest,
             session_order,
+            oldest_stamp: AtomicU64::new(inner.own_logins.stamp()),
             inner: inner.clone(),
             identity: OnceLock::new(),
             origin: OnceLock::new(),
@@ -161,15 +161,6 @@ impl PeerLink {
         self.caller()?.user()
     }
 
-    /// Returns the hash of the user as whom the peer runs this node's calls, or `NO_USER`. `None` if it has not said.
-    pub(crate) fn own_user(&self) -> Option<u64> {
-        match self.side()? {
-            Side::User(user) => Some(user),
-            Side::Dialer => Some(NO_USER),
-            Side::Uninformed | Side::Acceptor { .. } => None,
-        }
-    }
-
     /// Returns the peer's token for the session. An earlier release has none.
     pub(crate) fn token_of_peer(&self) -> Option<SessionToken> {
         let (_, _, token) = self.origin.get()?;
@@ -246,6 +237,11 @@ impl PeerLink {
     pub(crate) fn is_in_use(&self) -> bool {
         let is_busy = self.session.peek(|session| !session.is_idle() || session.stats().streams > 0);
         !self.is_closed() && (is_busy || self.serves_calls() || self.watches.waiting() > 0)
+    }
+
+    /// Returns `true` if this node has references that the peer has sent, or if a stream is open.
+    pub(crate) fn has_references_or_streams(&self) -> bool {
+        !self.inner.held.from(self.peer).is_empty() || self.session.peek(Session::stats).streams > 0
     }
 
     /// Gives the session its connection. Returns `false` if it already has one, or is closed.

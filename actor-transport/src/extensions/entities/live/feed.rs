@@ -29,7 +29,15 @@ use crate::{
         cluster::state::board,
         entities::{placement::owner_of, search::Whereabouts, table::Entities},
     },
-    node::{Inner, Node, calls::operation::Handler, connect::terms::Side, extension::Extension, runtimes::before},
+    node::{
+        Inner, Node,
+        calls::operation::Handler,
+        connect::terms::Side,
+        extension::Extension,
+        forwarder::is_of_former_login,
+        own_logins::{Stamp, login_ended},
+        runtimes::before,
+    },
     weak_table::WeakTable,
 };
 
@@ -50,6 +58,8 @@ impl Extension for Feeds {
 
 /// The channels between the subscribers of one entity and the task that watches it.
 pub(super) struct Feed {
+    /// A later logout ends the feed.
+    stamp: Stamp,
     wishes: Sender<Wishes>,
     pub(super) state: Receiver<FeedState>,
     /// A copy of `state` for tasks that commits must not wake. `Watching::publish` says when it notifies.
@@ -95,16 +105,23 @@ pub(super) struct Visit {
 
 impl Visit {
     /// Joins the entity's feed, and asks for a check. Starts the feed if there is none, or if its task has ended.
-    pub(super) fn begin(inner: &Arc<Inner>, entity: ActorId, method: &MethodInfo) -> Result<Self, SystemError> {
+    pub(super) async fn begin(inner: &Arc<Inner>, entity: ActorId, method: &MethodInfo) -> Result<Self, SystemError> {
         let route = Entities::of(inner).known(&entity)?;
+        let stamp = inner.own_logins.stamp();
+        // The feed may still watch as the former user, and its queries have that user's values.
+        if let Some(server) = route.server_of_login(inner) {
+            inner.await_succession(server).await?;
+        }
+        let logout = latest_logout(inner, &route);
         let mut task = None;
-        let is_running = |feed: &Feed| feed.state.has_changed().is_ok();
+        let is_running = |feed: &Feed| feed.state.has_changed().is_ok() && feed.stamp >= logout;
         let feed = Feeds::of(inner).0.get_usable_or_add(entity, is_running, || {
             let wishes = Sender::default();
             let (states, state) = channel(FeedState::default());
             let (shifted, shifts) = channel(FeedState::default());
-            task = Some(Watching { inner: inner.clone(), route, wishes: Sender::clone(&wishes), states, shifted });
-            Feed { wishes, state, shifts }
+            task =
+                Some(Watching { inner: inner.clone(), route, stamp, wishes: Sender::clone(&wishes), states, shifted });
+            Feed { stamp, wishes, state, shifts }
         });
         feed.wishes.send_if_modified(|wishes| wishes.methods.insert(method.hash()));
         let check = feed.ask_check();
@@ -199,25 +216,44 @@ pub(super) fn is_transient(error: &SystemError) -> bool {
     error.may_have_moved() || matches!(error, Cancelled | Deadline { .. } | Overloaded { .. } | Storage { .. })
 }
 
+/// Returns when the program has last logged out at the node of an entity.
+fn latest_logout(inner: &Inner, route: &Whereabouts) -> Stamp {
+    let Some(server) = route.server_of_login(inner) else { return 0 };
+    inner.own_logins.read(|table| table.logout_of(server))
+}
+
 /// The task of a feed.
 struct Watching {
     inner: Arc<Inner>,
     route: Arc<Whereabouts>,
+    stamp: Stamp,
     wishes: Sender<Wishes>,
     states: Sender<FeedState>,
     shifted: Sender<FeedState>,
 }
 
 impl Watching {
-    /// Watches the entity, and again whenever a watch ends, until an attempt fails permanently.
+    /// Watches the entity until the program logs out at its node.
     async fn run(&self) {
+        let has_logged_out = || latest_logout(&self.inner, &self.route) > self.stamp;
+        if self.inner.own_logins.unless(&has_logged_out, Box::pin(self.watch())).await.is_none() {
+            let session = self.states.borrow().session + 1;
+            self.publish(FeedState { session, error: Some(login_ended()), ..FeedState::default() });
+        }
+    }
+
+    /// Watches the entity, and again whenever a watch ends, until an attempt fails permanently.
+    async fn watch(&self) {
         let wishes = self.wishes.clone();
         let heartbeat = self.inner.limits.stream_idle_max.min(IDLE_TIME_MAX) / 3;
         let opening: Opening = Arc::new(move || begin_attempt(&wishes, heartbeat));
         let mut pauses = Pauses::OF_CALLS;
         loop {
+            let stamp = self.inner.own_logins.stamp();
             let error = match open(&self.inner, &self.route, opening.clone()).await {
                 Ok((place, notices)) => self.read(place, notices).await.err(),
+                // The subscriptions go on as the next user.
+                Err(_) if is_of_former_login(&self.inner, &*self.route, stamp) => None,
                 Err(error) => Some(error),
             };
             let session = self.states.borrow().session + 1;

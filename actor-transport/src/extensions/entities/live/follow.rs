@@ -52,7 +52,10 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
     {
         Box::pin(async move {
             let user = query.metadata().find(|(key, _)| *key == USER).map(|(_, value)| Arc::from(value));
-            let visit = Visit::begin(&query.system().inner, *query.actor(), query.method())?;
+            let inner = query.system().inner.clone();
+            let entity = *query.actor();
+            let method = query.method();
+            let visit = Visit::begin(&inner, entity, method).await?;
             let time = query.timeout();
             let shifts = visit.feed.shifts.clone();
             let set_cursor = |query: &mut Query<M, A>, cursor: Cursor| {
@@ -67,8 +70,7 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
                 let feed = &reader.visit.feed;
                 // The user is present only once the method has accepted it.
                 let are_present = true;
-                let has_user =
-                    user.is_some() || feed.may_name_user(&reader.query.system().inner, reader.query.method());
+                let has_user = user.is_some() || feed.may_name_user(&inner, method);
                 let seat = Audience::new(feed.clone(), are_present).join(user);
                 if has_user {
                     let check = feed.ask_check();

@@ -113,7 +113,7 @@ impl Node {
         evaluate: Evaluate,
     ) -> Result<(Arc<LiveValue>, LiveSubscription), SystemError> {
         let LiveRequest { entity, method, key, user, timeout: time } = request;
-        let visit = Visit::begin(&self.inner, entity, method)?;
+        let visit = Visit::begin(&self.inner, entity, method).await?;
         let key = (Arc::as_ptr(&visit.feed) as usize, method.hash(), key);
         let is_running =
             |query: &SharedQuery| query.latest.has_changed().is_ok() && !matches!(*query.latest.borrow(), Some(Err(_)));

@@ -17,15 +17,19 @@ use tokio::sync::Notify;
 
 use super::{
     directory::{Probe, Transition, Wanted},
-    fleet::{Choice, Fleet, Gathering, Job},
+    fleet::{Fleet, Gathering, Job},
     probes::{self, Demand},
     record::Verdict,
 };
 use crate::{
-    extensions::services::{look_up::Pace, role::Role},
+    extensions::services::{
+        look_up::{Answer, Pace},
+        role::Role,
+    },
     node::{
         connect::known_addresses::Endpoint,
-        forwarder::{RENEWAL_TIME, RequestKind, may_wait},
+        forwarder::{Destination, RENEWAL_TIME, RequestKind, may_wait},
+        own_logins::{Stamp, login_ended},
     },
     waiting::wait_for,
 };
@@ -63,8 +67,9 @@ impl Replicas {
     }
 
     /// Counts a new request until [`end_request`](Self::end_request), and chooses its first server.
-    pub(super) fn begin_request(self: &Arc<Self>, wanted: &Wanted<'_>) -> Option<Choice> {
+    pub(super) fn begin_request(self: &Arc<Self>, wanted: &Wanted<'_>, stamp: Stamp) -> Option<Destination> {
         let mut fleet = self.fleet();
+        fleet.latest_stamp = fleet.latest_stamp.max(stamp);
         fleet.begin_request(&self.role, wanted.kind);
         // The first request after a pause reviews the directory, and the choice has to know the result.
         let has_changed = fleet.update_servers(&self.role);
@@ -82,7 +87,7 @@ impl Replicas {
         }
     }
 
-    pub(super) fn choose(self: &Arc<Self>, wanted: &Wanted<'_>) -> Option<Choice> {
+    pub(super) fn choose(self: &Arc<Self>, wanted: &Wanted<'_>) -> Option<Destination> {
         self.change(|fleet| fleet.choose(&self.role, wanted))
     }
 
@@ -112,7 +117,7 @@ impl Replicas {
     ///
     /// # Errors
     /// Fails with the [cause](Self::cause) if each probe has failed, or if too many requests wait.
-    pub(super) async fn find(self: &Arc<Self>, wanted: &Wanted<'_>, bytes: u64) -> Result<Choice, SystemError> {
+    pub(super) async fn find(self: &Arc<Self>, wanted: &Wanted<'_>, bytes: u64) -> Result<Destination, SystemError> {
         let _waiting = self.count_waiting(bytes)?;
         let since = self.fleet().directory.probes_ended();
         wait_for(&self.probed, || {
@@ -194,13 +199,29 @@ impl Replicas {
                 self.change(|fleet| fleet.directory.resolved(&address, endpoints));
             }
             Probe::Ask(endpoint, former, pace) => {
-                let answer = probes::ask(&self.role, &endpoint, former, self.demand(pace)).await;
+                let answer = self.ask(&endpoint, former, pace).await;
                 if let Some(transition) = self.change(|fleet| fleet.directory.asked(&endpoint, answer)) {
                     self.log(&endpoint, &transition);
                 }
             }
         }
         self.probed.notify_waiters();
+    }
+
+    /// Asks the server at an endpoint, unless the program has logged out there since its latest request.
+    async fn ask(&self, endpoint: &Endpoint, mut former: Option<Answer>, pace: Pace) -> Result<Answer, SystemError> {
+        let inner = &self.role.inner;
+        loop {
+            let stamp = self.fleet().latest_stamp;
+            let has_logged_out = || inner.has_logged_out(&endpoint.address, stamp);
+            if has_logged_out() {
+                return Err(login_ended());
+            }
+            let asking = probes::ask(&self.role, endpoint, former.take(), self.demand(pace));
+            if let Some(answer) = inner.own_logins.unless(&has_logged_out, asking).await {
+                return answer;
+            }
+        }
     }
 
     async fn gather(self: Arc<Self>, gathering: Gathering, time: Duration) {

@@ -14,7 +14,10 @@ use super::{
 };
 use crate::{
     extensions::services::role::Role,
-    node::forwarder::{Destination, RequestKind},
+    node::{
+        forwarder::{Destination, RequestKind},
+        own_logins::Stamp,
+    },
 };
 
 /// The upkeep ends this long after the last request.
@@ -32,6 +35,8 @@ pub(super) struct Fleet {
     used_at: Option<Instant>,
     /// The kind of the requests since the upkeep has last run. `Call` only if there were no others.
     recent: Option<RequestKind>,
+    /// The stamp of the newest request. After a logout, only a newer one has the servers dialed.
+    pub(super) latest_stamp: Stamp,
     gatherings: Vec<Gathering>,
     jobs: Vec<Job>,
     /// `true` once there was a message or a call with a stream.
@@ -60,13 +65,6 @@ pub(super) enum Gathering {
     Promises,
 }
 
-/// The server for one attempt.
-pub(super) struct Choice {
-    pub(super) to: Destination,
-    /// The hash of the user as whom it runs this node's calls, if it has said so.
-    pub(super) user: Option<u64>,
-}
-
 impl Fleet {
     pub(super) fn new(role: &Role) -> Self {
         // Each client, and each new reference of one client, draws other servers.
@@ -77,6 +75,7 @@ impl Fleet {
             budget: RetryBudget::new(),
             used_at: None,
             recent: None,
+            latest_stamp: 0,
             gatherings: Vec::new(),
             jobs: Vec::new(),
             sends_messages: false,
@@ -113,7 +112,7 @@ impl Fleet {
     }
 
     /// Chooses a server. The request counts as in flight there until [`Balancer::finish`].
-    pub(super) fn choose(&mut self, role: &Role, wanted: &Wanted<'_>) -> Option<Choice> {
+    pub(super) fn choose(&mut self, role: &Role, wanted: &Wanted<'_>) -> Option<Destination> {
         // A healthy server may just have lost its connection. A new one is better than a server that is avoided.
         if self.balancer.needs_avoided(&|entry| self.directory.fits(entry, role, wanted))
             && self.directory.has_broken(role)
@@ -126,9 +125,7 @@ impl Fleet {
             return None;
         }
         let entry = self.balancer.choose(wanted.kind, &|entry| self.directory.fits(entry, role, wanted))?;
-        let answer = self.directory.answer(entry)?;
-        let user = answer.link.as_ref().and_then(|link| link.own_user());
-        Some(Choice { to: answer.to.clone(), user })
+        Some(self.directory.answer(entry)?.to.clone())
     }
 
     /// Begins the probes and trials that are due. Returns `false` if the upkeep ends, because the reference is unused.

@@ -8,7 +8,7 @@ use std::{future::pending, pin::Pin, sync::Arc, task::Waker, time::Duration};
 use actor_core::{ActorId, Header, NodeId, Outcome, Pauses, SystemError};
 use actor_wire::{Instant, OnDrop, after, compat::Refusal, now, now_or_never};
 
-use super::{directory::Wanted, driver::Replicas, fleet::Choice, record::Verdict};
+use super::{directory::Wanted, driver::Replicas, record::Verdict};
 use crate::{
     extensions::services::look_up::send_to_holder,
     node::{
@@ -17,6 +17,7 @@ use crate::{
             send::{Reply, Replying, Sending, failed},
         },
         forwarder::{Destination, RequestKind, count_result},
+        own_logins::{Stamp, login_ended},
         runtimes::before,
     },
 };
@@ -62,12 +63,11 @@ struct Attempts<'a> {
     kind: RequestKind,
     /// Streams can be sent only once.
     has_streams: bool,
-    /// When the request was made. `None` unless this node has had a user at a server.
-    made_at: Option<Instant>,
+    stamp: Stamp,
     /// When the present attempt has begun. `None` if that was with the request itself, which saves reading the clock.
     sent_at: Option<Instant>,
-    /// The hash of the user at the first server that has named one. A retry must not run as another.
-    user: Option<u64>,
+    /// The server of the previous attempt. The next one must have the same user.
+    former: Option<NodeId>,
     tried: Vec<NodeId>,
     /// Number of attempts that may have run.
     runs: u32,
@@ -91,10 +91,10 @@ impl<'a> Attempts<'a> {
             replicas,
             kind,
             has_streams: request.has_streams(),
-            made_at: replicas.role.inner.connector.own_users.made_at(&request.header),
+            stamp: request.stamp.unwrap_or_else(|| replicas.role.inner.own_logins.stamp()),
             request,
             sent_at: None,
-            user: None,
+            former: None,
             tried: Vec::new(),
             runs: 0,
             had_second_chance: false,
@@ -105,7 +105,7 @@ impl<'a> Attempts<'a> {
 
     async fn run(&mut self) -> Result<Reply, SystemError> {
         let Self { replicas, kind, .. } = *self;
-        let first = replicas.begin_request(&self.wanted());
+        let first = replicas.begin_request(&self.wanted(), self.stamp);
         let _counted = OnDrop(move || replicas.end_request(kind));
         let mut choice = match first {
             Some(choice) => choice,
@@ -113,9 +113,9 @@ impl<'a> Attempts<'a> {
             None => Box::pin(self.await_server()).await?,
         };
         loop {
-            let actor = choice.to.actor;
-            self.user = self.user.or(choice.user);
+            let actor = choice.actor;
             let attempt = self.attempt(&choice).await;
+            self.former = Some(actor.node());
             // The wait for the next server must not keep the link to this one.
             drop(choice);
             match attempt {
@@ -135,14 +135,16 @@ impl<'a> Attempts<'a> {
     ///
     /// # Errors
     /// Fails with the error of the earlier attempts, or else with the reason why there is no server.
-    async fn await_server(&mut self) -> Result<Choice, SystemError> {
+    async fn await_server(&mut self) -> Result<Destination, SystemError> {
         let inner = &self.replicas.role.inner;
         let mut end = self.request.header.end();
         if self.was_overloaded {
             end = end.min(after(REFUSAL_DELAY_MAX));
         }
+        let has_login_ended = || self.has_login_ended();
         let finding = async {
-            let found = before(inner.runtimes.sleep_until(end), self.find_server()).await;
+            let finding = before(inner.runtimes.sleep_until(end), self.find_server());
+            let found = inner.own_logins.unless(&has_login_ended, finding).await.ok_or_else(login_ended)?;
             found.unwrap_or_else(|| Err(inner.unless_runtime_has_ended(self.replicas.cause())))
         };
         let found = inner.unless_closed(finding).await.unwrap_or(Err(SystemError::ShuttingDown));
@@ -150,7 +152,7 @@ impl<'a> Attempts<'a> {
         found.map_err(|cause| self.error.take().unwrap_or(cause))
     }
 
-    async fn find_server(&self) -> Result<Choice, SystemError> {
+    async fn find_server(&self) -> Result<Destination, SystemError> {
         let bytes = self.request.arguments.body.length() as u64;
         // Only this node refuses a message, so retrying one adds no load.
         if let Some(error) = &self.error
@@ -173,10 +175,10 @@ impl<'a> Attempts<'a> {
     }
 
     /// Sends the request to the server that was chosen, and reports to the balancer how it has ended.
-    async fn attempt(&self, Choice { to, user }: &Choice) -> Attempt {
+    async fn attempt(&self, to: &Destination) -> Attempt {
         let server = to.actor.node();
         let mut in_flight = InFlight { attempts: self, server, verdict: None };
-        let attempt = match self.check_user(server, *user) {
+        let attempt = match self.check_login(server) {
             Err(error) => Attempt::Ended(Err(error)),
             Ok(()) if self.kind == RequestKind::Message => Box::pin(self.hand_over(to)).await,
             Ok(()) => Attempt::Ended(self.send_copy(to).await),
@@ -190,12 +192,21 @@ impl<'a> Attempts<'a> {
     }
 
     /// Fails if the request would run as another user than the one who has made it.
-    fn check_user(&self, server: NodeId, user: Option<u64>) -> Result<(), SystemError> {
-        if user.is_some() && user != self.user {
-            let why = "the call's server has not answered it, and the next one has another user logged in";
-            return Err(SystemError::Unauthorized { why: why.into() });
+    fn check_login(&self, server: NodeId) -> Result<(), SystemError> {
+        let logins = &self.replicas.role.inner.own_logins;
+        if let Some(former) = self.former
+            && former != server
+            && logins.has_any()
+            && self.stamp < logins.record(|table| table.move_requests(former, server))
+        {
+            return Err(login_ended());
         }
-        self.replicas.role.inner.connector.own_users.check(server, self.made_at)
+        if self.has_login_ended() { Err(login_ended()) } else { Ok(()) }
+    }
+
+    fn has_login_ended(&self) -> bool {
+        let role = &self.replicas.role;
+        self.stamp != role.inner.own_logins.stamp() && self.stamp < role.first_stamp()
     }
 
     /// Waits until a message has room. Takes it back if another server is better.

@@ -1,0 +1,135 @@
+//! Holds the requests for a server back, until it is known whether a new `Dial` or URL replaces the login there.
+//!
+//! A service dials only for its first call. Until then, entities and plain references would go on using the former user's
+//! connection. So the first of their requests has the new address dialed, and all wait for the result, in their order.
+
+use std::sync::{Arc, OnceLock, atomic::Ordering};
+
+use actor_core::{BoxFuture, Header, NodeId, SystemError};
+use actor_wire::OnDrop;
+
+use super::{Stamp, login_ended};
+use crate::{
+    Address,
+    node::{Inner, calls::held_back::HeldBack},
+};
+
+/// The dial of a login's successor, and the requests that wait for it.
+#[derive(Default)]
+pub(crate) struct Succession {
+    requests: HeldBack,
+    failure: OnceLock<SystemError>,
+}
+
+/// How the program has got the reference for a request.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Reached {
+    /// The server has sent it, under the former login.
+    ByReference,
+    /// It names an entity, which any user can do.
+    ByName,
+}
+
+impl Inner {
+    /// Returns `true` if a request for a server has to go through [`after_succession`](Self::after_succession).
+    #[inline]
+    pub(crate) fn has_succession_at(&self, server: NodeId) -> bool {
+        self.own_logins.has_any() && self.looks_for_successor(server)
+    }
+
+    /// Has `request` polled once it may use the login at a server, after the earlier requests.
+    ///
+    /// # Errors
+    /// Fails with the error of the dial, if the successor cannot log in.
+    pub(crate) async fn after_succession<T: Send + 'static>(
+        self: &Arc<Self>,
+        server: NodeId,
+        (stamp, reached): (Stamp, Reached),
+        header: &Header,
+        request: BoxFuture<'static, Result<T, SystemError>>,
+    ) -> Result<T, SystemError> {
+        let succession = if self.successor_for(server, stamp, reached).is_some() {
+            self.begin_succession(server)
+        } else if let Some(succession) = self.connector.successions.get(&server) {
+            succession
+        } else {
+            return request.await;
+        };
+        let inner = self.clone();
+        let ended = Arc::downgrade(&succession);
+        let checked = Box::pin(async move {
+            if inner.successor_for(server, stamp, reached).is_none() {
+                return request.await;
+            }
+            let failure = ended.upgrade().and_then(|ended| ended.failure.get().cloned());
+            Err(failure.unwrap_or_else(login_ended))
+        });
+        succession.requests.in_turn(self, header, checked).await
+    }
+
+    /// Waits until a new request for an entity may use the login at a server.
+    #[allow(dead_code, reason = "only extensions need it, and a build may have none that does")]
+    pub(crate) async fn await_succession(self: &Arc<Self>, server: NodeId) -> Result<(), SystemError> {
+        if !self.has_succession_at(server) {
+            return Ok(());
+        }
+        let request = (self.own_logins.stamp(), Reached::ByName);
+        let header = Header::new(self.settings.call_timeout);
+        Box::pin(self.after_succession(server, request, &header, Box::pin(async { Ok(()) }))).await
+    }
+
+    #[inline(never)]
+    fn looks_for_successor(&self, server: NodeId) -> bool {
+        let logins = &self.own_logins;
+        if logins.has_successors.load(Ordering::Acquire) && logins.read(|table| table.successor_of(server)).is_some() {
+            return true;
+        }
+        self.connector.successions.get(&server).is_some_and(|succession| succession.requests.is_holding())
+    }
+
+    /// Returns the address that has to be dialed before a request may go to a server.
+    fn successor_for(&self, server: NodeId, stamp: Stamp, reached: Reached) -> Option<Address> {
+        let successor = self.own_logins.read(|table| table.successor_of(server))?;
+        let keeps_login = stamp < successor.since || (successor.is_rival && reached == Reached::ByReference);
+        if keeps_login { None } else { Some(successor.address) }
+    }
+
+    /// Returns the succession at a server, and starts its task if it has none.
+    fn begin_succession(self: &Arc<Self>, server: NodeId) -> Arc<Succession> {
+        let mut is_new = false;
+        let is_running = |succession: &Succession| succession.requests.is_holding();
+        let succession = self.connector.successions.get_usable_or_add(server, is_running, || {
+            is_new = true;
+            let succession = Succession::default();
+            succession.requests.hold();
+            succession
+        });
+        if is_new {
+            let dialed = succession.clone();
+            let held = succession.clone();
+            // The requests go on even if the task never runs.
+            let release = OnDrop(move || held.requests.release());
+            self.clone().run_until_closed(|inner| async move {
+                if let Err(error) = inner.dial_successors(server).await {
+                    let _ = dialed.failure.set(error);
+                }
+                drop(release);
+            });
+        }
+        succession
+    }
+
+    /// Dials the successors of a login, until one has replaced it, or all are known to lead elsewhere.
+    async fn dial_successors(self: &Arc<Self>, server: NodeId) -> Result<(), SystemError> {
+        let mut dialed = None;
+        while let Some(successor) = self.own_logins.read(|table| table.successor_of(server))
+            && dialed.as_ref() != Some(&successor)
+        {
+            let link = self.link_at(&successor.address).await?;
+            // The address may have had a connection already.
+            self.note_answer(&successor.address, link.peer());
+            dialed = Some(successor);
+        }
+        Ok(())
+    }
+}

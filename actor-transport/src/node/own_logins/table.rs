@@ -1,0 +1,413 @@
+//! The logins of a node, and which requests belong to each.
+//!
+//! A login goes on while its server names the same user. It ends with a logout, with a refusal, and when another user logs in at
+//! the same server, the same address, or another address of the same service.
+//!
+//! The node cannot see when a cookie changes. So a request that is made without a connection belongs to the former user as soon as
+//! it has to wait for an outage. If its own dial succeeds, it belongs to the user whom that logs in.
+
+use std::collections::HashSet;
+
+use actor_core::NodeId;
+
+use super::{
+    NO_USER, Stamp,
+    service_addresses::{ServiceAddresses, Spread},
+};
+use crate::Address;
+
+/// Maximum number of logins that are remembered without a connection. The oldest one makes way.
+const LOGINS_MAX: usize = 1024;
+
+#[derive(Default)]
+pub(crate) struct LoginTable {
+    /// The number of the latest event.
+    now: Stamp,
+    /// One for each pair of an address and a server, in the order of their latest connections.
+    logins: Vec<OwnLogin>,
+    pub(crate) services: ServiceAddresses,
+    /// At most one for each server.
+    successors: Vec<Successor>,
+}
+
+/// The latest login at a server, through one address.
+pub(crate) struct OwnLogin {
+    pub(crate) address: Address,
+    /// `None` if the program has logged out before a server has answered.
+    pub(crate) server: Option<NodeId>,
+    /// The hash of the user's name.
+    user: u64,
+    stage: LoginStage,
+    /// When this user has first connected through the address.
+    began: Stamp,
+    /// When the program has dropped its last service at the address.
+    dropped: Option<Stamp>,
+    first: FirstStamps,
+    /// The latest logouts at the address and at the server.
+    logout_at_address: Stamp,
+    logout_at_server: Stamp,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum LoginStage {
+    Connected,
+    /// Requests before `lost` may have been sent. Those before `waited` have waited for an outage.
+    Interrupted {
+        lost: Stamp,
+        waited: Stamp,
+    },
+    /// Requests from this stamp on belong to the next login.
+    Ended(Stamp),
+}
+
+/// The first stamps that may use a login, by how a request finds its server. Older requests are those of another user.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct FirstStamps {
+    /// For services and replicas. They use only the login of their own address, whichever the server has had before.
+    by_address: Stamp,
+    /// For references that name the server.
+    pub(crate) by_server: Stamp,
+    /// For entities. Their requests may have been meant for any server that this node has lost.
+    pub(crate) anywhere: Stamp,
+}
+
+/// A connection whose server has just named its user.
+pub(super) struct NewConnection<'a> {
+    pub(super) address: &'a Address,
+    pub(super) server: NodeId,
+    pub(super) user: u64,
+    /// When its dial has begun.
+    pub(super) dialed: Stamp,
+}
+
+/// An address that may replace a login, because the program has dropped that login's services, and has made one here.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Successor {
+    server: NodeId,
+    pub(crate) address: Address,
+    /// Requests from this stamp on must not use the former login.
+    pub(super) since: Stamp,
+    /// `true` if the program has used both addresses at the same time. The references of the former login then keep it.
+    pub(crate) is_rival: bool,
+}
+
+impl LoginTable {
+    pub(super) fn stamp(&self) -> Stamp {
+        self.now
+    }
+
+    pub(super) fn has_logins(&self) -> bool {
+        !self.logins.is_empty()
+    }
+
+    pub(super) fn has_successors(&self) -> bool {
+        !self.successors.is_empty()
+    }
+
+    pub(crate) fn has_had_login_at(&self, address: &Address) -> bool {
+        self.latest_at(address).is_some()
+    }
+
+    pub(crate) fn knows(&self, server: NodeId) -> bool {
+        self.latest_of(server).is_some()
+    }
+
+    /// Returns the first stamp of the requests that a role with these addresses may still send.
+    pub(crate) fn first_at(&self, addresses: &[Address]) -> Stamp {
+        let logins = self.logins.iter().filter(|login| addresses.contains(&login.address));
+        logins.map(|login| login.first.by_address).max().unwrap_or_default()
+    }
+
+    pub(crate) fn first_of(&self, server: NodeId) -> FirstStamps {
+        self.latest_of(server).map(|login| login.first).unwrap_or_default()
+    }
+
+    pub(crate) fn logout_at(&self, address: &Address) -> Stamp {
+        self.latest_at(address).map_or(0, |login| login.logout_at_address)
+    }
+
+    #[allow(dead_code, reason = "only extensions need it, and a build may have none that does")]
+    pub(crate) fn logout_of(&self, server: NodeId) -> Stamp {
+        self.latest_of(server).map_or(0, |login| login.logout_at_server)
+    }
+
+    pub(crate) fn successor_of(&self, server: NodeId) -> Option<Successor> {
+        self.successors.iter().find(|successor| successor.server == server).cloned()
+    }
+
+    pub(super) fn begin_event(&mut self) {
+        self.now += 1;
+    }
+
+    /// Returns the first stamp of the requests that may go to `server`, although they were made for `former`.
+    pub(crate) fn move_requests(&mut self, former: NodeId, server: NodeId) -> Stamp {
+        let Some(login) = self.latest_of(former) else { return 0 };
+        let user = self.latest_of(server).map_or(NO_USER, |next| next.user);
+        if login.is_other_than(user) { login.end(self.now, self.now) } else { login.first.by_server }
+    }
+
+    /// Records that the connection to a server has ended.
+    pub(crate) fn note_loss(&mut self, server: NodeId) {
+        for login in &mut self.logins {
+            if login.server == Some(server) && login.stage == LoginStage::Connected {
+                login.stage = LoginStage::Interrupted { lost: self.now, waited: self.now };
+            }
+        }
+    }
+
+    /// Records that the requests so far have to wait for a later dial, for each login that `is_affected`.
+    pub(crate) fn note_outage(&mut self, is_affected: &dyn Fn(&OwnLogin) -> bool) {
+        for login in self.logins.iter_mut().filter(|login| is_affected(login)) {
+            if let LoginStage::Interrupted { waited, .. } = &mut login.stage {
+                *waited = self.now;
+            }
+        }
+    }
+
+    /// Records that a server has refused a login. The connections to other servers of the address go on.
+    pub(super) fn note_refusal(&mut self, address: &Address) {
+        for login in &mut self.logins {
+            if login.address == *address && matches!(login.stage, LoginStage::Interrupted { .. }) {
+                login.stage = LoginStage::Ended(self.now);
+            }
+        }
+    }
+
+    /// Records that a dial has ended, and which node has answered.
+    pub(super) fn note_answer(&mut self, address: &Address, answer: Option<NodeId>) {
+        if let Some(used) = self.services.get_mut(address) {
+            used.dialed.get_or_insert(self.now);
+            used.answer = answer.or(used.answer);
+        }
+        self.find_successors();
+    }
+
+    /// Records a connection, and ends the logins of other users that it replaces. Returns their servers, if they are connected.
+    pub(super) fn log_in(&mut self, new: &NewConnection<'_>) -> Vec<NodeId> {
+        let NewConnection { address, server, user, dialed } = *new;
+        let now = self.now;
+        let neighbours = self.services.neighbours(address);
+        let shares_address =
+            |login: &OwnLogin| login.address == *address || neighbours.iter().any(|(at, _)| *at == login.address);
+        if user == NO_USER && !self.knows(server) && !self.logins.iter().any(shares_address) {
+            return Vec::new();
+        }
+        let user_at_server = self.latest_of(server).map(|login| login.user);
+        let user_at_address = self.latest_at(address).map(|login| login.user);
+        // Two servers may always have different users. Their connections must not end each other again and again.
+        let replaces_connected = |login: &OwnLogin| match user_at_server {
+            Some(former) => login.user == former,
+            None if login.address == *address || Some(login.user) == user_at_address => true,
+            None => neighbours.contains(&(login.address.clone(), Spread::AllAtOnce)),
+        };
+        // The requests that were held back for this address are its own.
+        let successor =
+            self.successor_of(server).filter(|successor| successor.address == *address && !successor.is_rival);
+        let mut next = self.continued(address, Some(server), user);
+        let mut connected = Vec::new();
+        for login in self.logins.iter_mut().filter(|login| login.is_other_than(user)) {
+            let is_connected = login.stage == LoginStage::Connected;
+            let mut end = login.end(now, dialed);
+            if login.server == Some(server) {
+                end = successor.as_ref().map_or(end, |successor| end.min(successor.since));
+            } else if !shares_address(login) {
+                if !is_connected && user != NO_USER && user_at_server != Some(user) {
+                    next.first.anywhere = next.first.anywhere.max(end);
+                }
+                continue;
+            } else if is_connected && !replaces_connected(login) {
+                continue;
+            }
+            if is_connected {
+                connected.extend(login.server);
+            }
+            if shares_address(login) {
+                next.first.by_address = next.first.by_address.max(end);
+            }
+            next.first.by_server = next.first.by_server.max(end);
+            login.finish(end);
+        }
+        self.add(next);
+        connected
+    }
+
+    /// Returns these addresses, and those that share their logins.
+    pub(super) fn with_neighbours(&self, addresses: &[Address]) -> Vec<Address> {
+        let mut all = addresses.to_vec();
+        for (neighbour, _) in addresses.iter().flat_map(|address| self.services.neighbours(address)) {
+            if !all.contains(&neighbour) {
+                all.push(neighbour);
+            }
+        }
+        all
+    }
+
+    /// Ends the logins at an address, and returns their servers. `peers` have the address, and need not have named a user.
+    pub(super) fn log_out(&mut self, address: &Address, peers: &[NodeId]) -> Vec<NodeId> {
+        for peer in peers {
+            if self.latest_of(*peer).is_none_or(|login| login.user == NO_USER) {
+                let login = self.continued(address, Some(*peer), NO_USER);
+                self.add(login);
+            }
+        }
+        if !self.has_had_login_at(address) {
+            let login = self.continued(address, None, NO_USER);
+            self.add(login);
+        }
+        let mut servers = Vec::new();
+        for login in self.logins.iter_mut().filter(|login| login.address == *address) {
+            login.finish(self.now);
+            login.logout_at_address = self.now;
+            login.logout_at_server = self.now;
+            servers.extend(login.server);
+        }
+        // Another address may have replaced this one at a server.
+        servers.retain(|server| self.latest_of(*server).is_some_and(|login| login.address == *address));
+        self.find_successors();
+        servers
+    }
+
+    /// Records that the program has made a service. Its reference is counted already.
+    pub(crate) fn note_service(&mut self, addresses: &[Address]) {
+        for address in addresses {
+            if let Some(used) = self.services.get_mut(address)
+                && used.made.is_none()
+            {
+                used.made = Some(self.now);
+                used.dialed = None;
+                self.find_successors();
+            }
+        }
+    }
+
+    /// Counts a reference to a service, with all its clones.
+    pub(crate) fn add_reference(&mut self, addresses: &[Address]) {
+        for address in addresses {
+            if self.services.get_mut(address).is_some_and(|used| used.add_reference()) {
+                self.set_dropped(address, None);
+            }
+        }
+    }
+
+    pub(crate) fn remove_reference(&mut self, addresses: &[Address]) {
+        for address in addresses {
+            if self.services.get_mut(address).is_some_and(|used| used.remove_reference(self.now)) {
+                self.set_dropped(address, Some(self.now));
+            }
+        }
+    }
+
+    fn set_dropped(&mut self, address: &Address, dropped: Option<Stamp>) {
+        for login in self.logins.iter_mut().filter(|login| login.address == *address) {
+            login.dropped = dropped;
+        }
+        self.find_successors();
+    }
+
+    fn find_successors(&mut self) {
+        let mut successors = Vec::new();
+        let mut servers = HashSet::new();
+        for login in self.logins.iter().rev() {
+            if login.server.is_some_and(|server| servers.insert(server)) {
+                successors.extend(login.successor(&self.services));
+            }
+        }
+        self.successors = successors;
+    }
+
+    fn latest_at(&self, address: &Address) -> Option<&OwnLogin> {
+        self.logins.iter().rfind(|login| login.address == *address)
+    }
+
+    fn latest_of(&self, server: NodeId) -> Option<&OwnLogin> {
+        self.logins.iter().rfind(|login| login.server == Some(server))
+    }
+
+    /// Returns a connected login that knows all that the earlier ones at its address and its server have known.
+    fn continued(&mut self, address: &Address, server: Option<NodeId>, user: u64) -> OwnLogin {
+        let dropped = self.services.get_mut(address).and_then(|used| used.dropped);
+        let at_address = self.latest_at(address);
+        let at_server = server.and_then(|server| self.latest_of(server));
+        let mut first = at_server.map(|login| login.first).unwrap_or_default();
+        first.by_address = self.first_at(std::slice::from_ref(address));
+        OwnLogin {
+            address: address.clone(),
+            server,
+            user,
+            stage: LoginStage::Connected,
+            began: at_address.filter(|login| login.user == user).map_or(self.now, |login| login.began),
+            dropped: dropped.or_else(|| at_address?.dropped),
+            first,
+            logout_at_address: self.logout_at(address),
+            logout_at_server: at_server.map_or(0, |login| login.logout_at_server),
+        }
+    }
+
+    fn add(&mut self, mut next: OwnLogin) {
+        next.first.anywhere = next.first.anywhere.max(next.first.by_server).max(next.first.by_address);
+        self.logins.retain(|login| login.address != next.address || login.server != next.server);
+        if self.logins.len() >= LOGINS_MAX
+            && let Some(oldest) = self.logins.iter().position(|login| login.stage != LoginStage::Connected)
+        {
+            self.logins.remove(oldest);
+        }
+        self.logins.push(next);
+    }
+}
+
+impl OwnLogin {
+    /// Returns `true` if requests have had to wait for this login's connection since `stamp`.
+    pub(crate) fn has_had_outage_since(&self, stamp: Stamp) -> bool {
+        matches!(self.stage, LoginStage::Interrupted { lost, waited } if waited > lost && waited > stamp)
+    }
+
+    /// Returns `true` if this login's requests must not run as `user`. Those without a user belong to the next login.
+    fn is_other_than(&self, user: u64) -> bool {
+        self.user != NO_USER && self.user != user
+    }
+
+    /// Returns the first stamp that no longer belongs to this login, if a dial that has begun at `dialed` has found another user.
+    fn end(&self, now: Stamp, dialed: Stamp) -> Stamp {
+        match self.stage {
+            LoginStage::Connected => now,
+            LoginStage::Interrupted { lost, waited } => lost.max(waited.min(dialed)),
+            LoginStage::Ended(end) => end,
+        }
+    }
+
+    /// Ends the login, so that the requests before `end` fail even if the same user comes back.
+    fn finish(&mut self, end: Stamp) {
+        self.stage = LoginStage::Ended(end);
+        self.first.by_address = self.first.by_address.max(end);
+        self.first.by_server = self.first.by_server.max(end);
+        self.first.anywhere = self.first.anywhere.max(end);
+    }
+
+    /// Returns the newest address that may replace this login.
+    fn successor(&self, services: &ServiceAddresses) -> Option<Successor> {
+        let server = self.server?;
+        let ended = if let LoginStage::Ended(end) = self.stage { Some(end) } else { None };
+        let given_up = ended.or(self.dropped)?;
+        if self.user == NO_USER && ended.is_none() {
+            return None;
+        }
+        let candidates = services.iter().filter(|(address, used)| match (used.made, used.answer) {
+            _ if **address == self.address => false,
+            (None, _) => false,
+            (Some(_), Some(answer)) => answer == server,
+            // A program that has had both from its start uses two servers.
+            (Some(made), None) => made > self.began.min(given_up) && may_lead_to_same_login(&self.address, address),
+        });
+        let (address, used) = candidates.max_by_key(|(address, used)| (used.made, address.as_str()))?;
+        let is_rival = ended.is_none() && used.dialed.is_some_and(|dialed| dialed < given_up);
+        Some(Successor { server, address: address.clone(), since: given_up.max(used.made?), is_rival })
+    }
+}
+
+/// Returns `true` if an address that has not answered yet may log in at the server of `former`.
+///
+/// A closure may lead anywhere. The URLs of other servers are ruled out, so that their outages do not hold up a login.
+fn may_lead_to_same_login(former: &Address, address: &Address) -> bool {
+    let is_web = matches!(address.scheme(), "ws" | "wss");
+    address.is_of_closure() || (former.is_of_closure() && is_web) || former.server() == address.server()
+}
