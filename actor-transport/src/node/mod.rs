@@ -55,7 +55,7 @@ use self::{
         closing::ConnectionEnd, memory::Memory, session_order::SessionOrder, shared_session::SharedSession,
         writer_turns::WriterTurns,
     },
-    own_logins::OwnLogins,
+    own_logins::{OwnLogins, Stamp},
     runtimes::Runtimes,
     standalone::Standalone,
 };
@@ -198,6 +198,8 @@ pub(crate) struct PeerLink {
     pub(crate) identity: OnceLock<PeerIdentity>,
     /// The maker of the connection, this node's end of it, and the peer's token for its session.
     origin: OnceLock<(MadeBy, Side, Option<SessionToken>)>,
+    /// The address through which this node has logged in, and the stamp of that dial.
+    dialed: OnceLock<(Address, Stamp)>,
     /// This node's token, until the link is closed.
     token: Mutex<Option<OwnToken>>,
     /// The caller scope of calls that come from outside any actor of the peer.

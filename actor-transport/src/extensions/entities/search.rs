@@ -176,6 +176,12 @@ impl Whereabouts {
         known.or(asked).or_else(|| guesses.likeliest(inner, &self.id).ok())
     }
 
+    /// Waits while the program changes its login at the entity's node.
+    pub(super) async fn await_succession(&self, inner: &Arc<Inner>) -> Result<(), SystemError> {
+        let Some(server) = self.server_of_login(inner) else { return Ok(()) };
+        inner.await_succession(server).await
+    }
+
     /// Returns the id that the entity has on its node, or its own id if it runs here. Returns `None` if its former node
     /// has to be asked again, or nothing waits for it.
     async fn find(&self, inner: &Arc<Inner>) -> Result<Option<ActorId>, SystemError> {
@@ -201,6 +207,8 @@ impl Whereabouts {
         if is_lost {
             lock(&self.clues).found = None;
         }
+        // Asking around would dial with the former login.
+        self.await_succession(inner).await?;
         let timeout = ANSWER_TIME * (1 + misses.min(15));
         let guesses = &Entities::of(inner).guesses;
         let clue = former.or_else(|| self.first_to_ask(inner, owner));
@@ -223,7 +231,6 @@ impl Whereabouts {
             }
             let behind = messaged.filter(|actor| actor.node() == node).unwrap_or(ActorId::new(node, NODE_INSTANCE));
             lock(&self.clues).asked = Some(node);
-            inner.await_succession(node).await?;
             let asked_at = now();
             let answer = ask_behind(inner, behind, &self.id, timeout).await;
             if !matches!(answer, Err(SystemError::Deadline { .. } | SystemError::ShuttingDown)) {

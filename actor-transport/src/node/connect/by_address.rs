@@ -169,7 +169,7 @@ impl Inner {
             // Only a dialer logs in.
             (None | Some(Side::Acceptor { .. }), _) | (Some(Side::Dialer | Side::Uninformed), None) => true,
             (_, Some(closure)) => closure.may_use(link),
-            (Some(Side::User(_)), None) => self.peers.addresses(link.peer()).contains(address),
+            (Some(Side::User(_)), None) => link.dialed.get().is_some_and(|(dialed, _)| dialed == address),
         }
     }
 
@@ -222,7 +222,12 @@ impl Inner {
         let link = self.link_by_id(node)?;
         link.settled().await;
         let Some(error) = link.failure() else {
-            return if self.may_use(&link, address) { Ok(link) } else { Err(self.other_login(address)) };
+            if self.may_use(&link, address) {
+                return Ok(link);
+            }
+            // A dial of the former login may have come first. The next attempt replaces its connection.
+            let is_temporary = self.is_successor(&link, address);
+            return Err(if is_temporary { Failure::Duplicate.at(address.as_str()) } else { self.other_login(address) });
         };
         // A load balancer may not lead to the same node again.
         if (matches!(error, SystemError::NodeReplaced { .. }) || self.connector.known_at.is_shared(address))

@@ -1,6 +1,13 @@
 //! Connects to a known node, and performs the handshake of each connection that this node makes.
 
-use std::{collections::VecDeque, future::poll_fn, io, pin::pin, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    future::poll_fn,
+    io,
+    pin::pin,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use actor_core::{BoxFuture, NodeId, Pauses, SystemError, later};
 use actor_wire::{
@@ -67,15 +74,12 @@ async fn dial(link: &Arc<PeerLink>) {
     let inner = &link.inner;
     let node = link.peer();
     if let Some(retry_at) = inner.peers.retry_at(node) {
-        // The user may change while calls wait, and another dial may end the pause.
-        let pauses = retry_at > now();
-        if pauses {
+        // The user may change while calls wait.
+        if retry_at > now() {
             inner.note_outage_of(node);
         }
         if timeout_at(retry_at.into(), link.settled()).await.is_ok() {
             return;
-        } else if pauses {
-            inner.note_outage_of(node);
         }
     }
     let Some(error) = inner.peers.slow_refusal(node) else { return try_addresses(link).await };
@@ -101,6 +105,10 @@ async fn try_addresses(link: &Arc<PeerLink>) {
     // Stays `true` if no address has a listener.
     let mut is_gone = true;
     let mut addresses = inner.peers.addresses(node);
+    // Any other address than the one that has answered last would log in as another user, or as none.
+    if inner.own_logins.read(|table| table.has_user_at(node)) {
+        addresses.truncate(1);
+    }
     // Addresses that do not leave the machine come first.
     sort_by_key(&mut addresses, |address| !inner.is_local(address));
     // An address such as `0.0.0.0` that this node has, too, would lead to itself. Skip it if there is a specific one.
@@ -108,6 +116,11 @@ async fn try_addresses(link: &Arc<PeerLink>) {
         addresses.retain(|address| !(address.is_unspecified() && inner.addresses.contains(address)));
     }
     for address in addresses {
+        if inner.own_logins.read(|table| table.is_retired(&address)) {
+            tried.push(address.to_string());
+            last = "its login has ended, and the program has changed to another one".into();
+            continue;
+        }
         let until = later(now(), inner.limits.handshake_time_max);
         let attempt = loop {
             let attempt = match inner.peers.set_dial(link, DialStage::UnderWay) {
@@ -187,7 +200,15 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
     // A closure has one connection at a time, to whichever node answers. `link_at` begins the session itself, so its
     // success is reported as `Duplicate`, on which the caller waits for the link.
     if inner.connector.closures.get(address).is_some() {
-        let answered = inner.link_at(address).await?.peer();
+        let answered = match inner.link_at(address).await {
+            Ok(link) => link.peer(),
+            // The closure may lead to a successor of the node, which is connected with another login.
+            Err(error @ SystemError::Unauthorized { .. }) => {
+                let answered = inner.connector.known_at.get(&Endpoint::any(address));
+                answered.filter(|other| *other != node && inner.peers.attached(*other).is_some()).ok_or(error)?
+            }
+            Err(error) => return Err(error.into()),
+        };
         return Err(if answered == node { Failure::Duplicate } else { Failure::Replaced(answered) });
     }
     let until = later(now(), inner.limits.dial_time_max);
@@ -258,8 +279,6 @@ pub(crate) struct Connected {
     token: OwnToken,
     /// Kept until the link has the connection.
     open_hello: Option<OpenHello>,
-    /// The address that was dialed, and when that has begun. `None` for a connection that the program has given.
-    dialed: Option<(Address, Stamp)>,
 }
 
 impl Connected {
@@ -294,7 +313,7 @@ impl Connected {
     pub(crate) fn begin(self, link: &Arc<PeerLink>) {
         if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
             // A logout on another thread may not have found the link yet.
-            if self.dialed.is_some_and(|(address, stamp)| link.inner.has_logged_out(&address, stamp)) {
+            if link.dialed.get().is_some_and(|(address, stamp)| link.inner.has_logged_out(address, *stamp)) {
                 return link.hang_up_with(Goodbye::LoggedOut);
             }
             link.set_sender(self.sender, self.carries.bulk_streams);
@@ -407,6 +426,8 @@ impl Inner {
                 dial(&guard.link).await;
                 guard.release();
             }));
+        } else if link.side().is_none() {
+            self.note_joined_wait(link.oldest_stamp.load(Ordering::Relaxed));
         }
         Ok(link)
     }
@@ -424,7 +445,7 @@ impl Inner {
         self.connector.known_at.set_denied(address, matches!(attempt, Err(Failure::Denied(_))));
         match &mut attempt {
             Ok(connection) => {
-                connection.dialed = Some((address.clone(), dialed));
+                connection.terms.dialed = Some((address.clone(), dialed));
                 connection.note_login(self, address, dialed);
             }
             Err(Failure::Replaced(node)) => self.note_answer(address, *node),
@@ -691,7 +712,6 @@ async fn shake_hands(
                     terms,
                     token,
                     open_hello,
-                    dialed: None,
                 });
             }
             Ok(Some(Progress::Rejected(reject))) => return Err(RefusedReason::RejectedByPeer(reject).into()),

@@ -149,13 +149,14 @@ impl Accept {
         self
     }
 
-    /// Names the user of the connection. All calls of the peer then have this name as their metadata `user`.
+    /// Names the user of the connection. All calls of the peer then run as this user.
     ///
-    /// That is the `user` of a gateway: methods read it with `ctx.metadata("user")`, and nested calls inherit it. Each user has
-    /// its own idempotency keys. [`Node::dismiss_user`] ends the user's connections.
+    /// Methods read the name with [`ctx.user()`](actor_core::Context::user), and nested calls inherit it. The idempotency keys of
+    /// the peer's own calls belong to this user. [`Node::dismiss_user`] ends the user's connections.
     ///
     /// Use it with [`as_guest`](Self::as_guest). A guest that comes back as another user is a new guest, without the former one's
-    /// references and callbacks. Any other peer may still call all actors.
+    /// references and callbacks. Any other peer may still call all actors. If it listens, this node does not dial it back, because
+    /// that connection would have no user.
     ///
     /// The future fails with `Unauthorized` if the user is dismissed between this call and the end of the handshake, or unless the
     /// name has 1 to 1,024 bytes. It does not notice an earlier logout, so do not await anything between your check and this call.

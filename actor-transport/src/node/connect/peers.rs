@@ -420,6 +420,14 @@ impl Peers {
         }
     }
 
+    /// Lets the next call dial a node at once.
+    pub(crate) fn end_pause(&self, node: NodeId) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.retry_at = None;
+            peer.gone = None;
+        }
+    }
+
     /// Returns the error of the last dial, if that was refused slowly and calls wait for the present one.
     pub(crate) fn slow_refusal(&self, node: NodeId) -> Option<SystemError> {
         lock(&self.table).peers.get(&node).filter(|peer| peer.refusal == RefusalSpeed::Slow)?.gone.clone()

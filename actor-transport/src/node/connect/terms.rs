@@ -8,7 +8,10 @@ use super::{
     identity::PeerValues,
     login::{LoginHook, PendingUser},
 };
-use crate::{Limits, node::Inner};
+use crate::{
+    Address, Limits,
+    node::{Inner, own_logins::Stamp},
+};
 
 /// More frequent pings would exceed what peers accept by default.
 const PING_INTERVAL_MIN: Duration = Duration::from_millis(101);
@@ -58,6 +61,8 @@ pub(crate) struct Terms {
     pub(crate) standing: Standing,
     /// Set at the end of the handshake.
     pub(crate) side: Side,
+    /// The address that this node has dialed, and the stamp of that dial.
+    pub(crate) dialed: Option<(Address, Stamp)>,
     /// Replaces the node's limits on silence and stalls.
     pub(crate) silence_max: Option<Duration>,
     pub(crate) values: PeerValues,

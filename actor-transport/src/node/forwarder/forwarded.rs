@@ -68,11 +68,8 @@ impl Forwarded {
             }
         } else {
             queue.wait(&entry);
-            // The request causes no dial of its own, and so waits for the same outage as the search.
-            if queue.is_searching && inner.own_logins.has_any() {
-                inner
-                    .own_logins
-                    .record(|table| table.note_outage(&|login| login.has_had_outage_since(queue.search_stamp)));
+            if queue.is_searching {
+                inner.note_joined_wait(queue.search_stamp);
             }
             drop(queue);
         }

@@ -75,6 +75,7 @@ impl PeerLink {
             inner: inner.clone(),
             identity: OnceLock::new(),
             origin: OnceLock::new(),
+            dialed: OnceLock::new(),
             token: Mutex::default(),
             caller: OnceLock::new(),
             context_of_arguments: context.clone().with_memory(inbound.clone()),
@@ -261,6 +262,9 @@ impl PeerLink {
             }
             if let Some(limits) = terms.limits(&self.inner.limits) {
                 session.set_limits(limits);
+            }
+            if let Some(dialed) = terms.dialed {
+                let _ = self.dialed.set(dialed);
             }
             let _ = self.origin.set((terms.made_by, terms.side, agreed.peer().connection.token));
             *lock(&self.token) = Some(token);

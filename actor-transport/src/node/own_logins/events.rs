@@ -63,6 +63,13 @@ impl Inner {
         });
     }
 
+    /// Records that a request causes no dial, but joins a wait that has begun at `stamp`. It then shares that wait's outage.
+    pub(crate) fn note_joined_wait(&self, stamp: Stamp) {
+        if self.own_logins.has_any() {
+            self.own_logins.record(|table| table.note_outage(&|login| login.has_had_outage_since(stamp)));
+        }
+    }
+
     /// Records that the login at an address was refused.
     pub(crate) fn note_refusal(&self, address: &Address) {
         self.own_logins.record(|table| {
@@ -113,6 +120,7 @@ impl Inner {
         for server in servers {
             connections.extend(self.end_link(server));
             self.lent.forget(server);
+            self.peers.end_pause(server);
         }
         // Another thread may have sent a call over one of these links meanwhile. It must not be repeated as the next user.
         self.end_logins(&addresses);

@@ -63,12 +63,22 @@ impl ServiceAddresses {
         }
     }
 
+    pub(super) fn get(&self, address: &Address) -> Option<&AddressUse> {
+        self.uses.get(address)
+    }
+
     pub(super) fn get_mut(&mut self, address: &Address) -> Option<&mut AddressUse> {
         self.uses.get_mut(address)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&Address, &AddressUse)> {
         self.uses.iter()
+    }
+
+    pub(super) fn forget_answers_except(&mut self, server: NodeId) {
+        for used in self.uses.values_mut().filter(|used| used.answer != Some(server)) {
+            used.answer = None;
+        }
     }
 
     /// Returns the addresses of all roles that have this one. They share its login.
@@ -82,6 +92,10 @@ impl ServiceAddresses {
 }
 
 impl AddressUse {
+    pub(super) fn was_dialed_before(&self, stamp: Stamp) -> bool {
+        self.dialed.is_some_and(|dialed| dialed < stamp)
+    }
+
     /// Counts a reference. Returns `true` if it is the only one.
     pub(super) fn add_reference(&mut self) -> bool {
         self.references += 1;

@@ -12,7 +12,7 @@ use actor_core::NodeId;
 
 use super::{
     NO_USER, Stamp,
-    service_addresses::{ServiceAddresses, Spread},
+    service_addresses::{AddressUse, ServiceAddresses, Spread},
 };
 use crate::Address;
 
@@ -38,7 +38,7 @@ pub(crate) struct OwnLogin {
     /// The hash of the user's name.
     user: u64,
     stage: LoginStage,
-    /// When this user has first connected through the address.
+    /// When the address has first connected, since the program has made its services.
     began: Stamp,
     /// When the program has dropped its last service at the address.
     dropped: Option<Stamp>,
@@ -110,6 +110,25 @@ impl LoginTable {
 
     pub(crate) fn knows(&self, server: NodeId) -> bool {
         self.latest_of(server).is_some()
+    }
+
+    /// Returns `true` if a server has named a user for its latest connection.
+    pub(crate) fn has_user_at(&self, server: NodeId) -> bool {
+        self.latest_of(server).is_some_and(|login| login.user != NO_USER)
+    }
+
+    /// Returns `true` if the login at an address has ended, its services are dropped, and another address has taken its place.
+    ///
+    /// A server that was restarted still has the address under its former id. A dial for that would log the former user in.
+    pub(crate) fn is_retired(&self, address: &Address) -> bool {
+        let Some(position) = self.logins.iter().rposition(|login| login.address == *address) else { return false };
+        let login = &self.logins[position];
+        let is_next = |next: &OwnLogin| {
+            next.user != NO_USER && next.began > login.began && may_lead_to_same_login(address, &next.address)
+        };
+        matches!(login.stage, LoginStage::Ended(_))
+            && login.dropped.is_some()
+            && self.logins[position + 1..].iter().any(is_next)
     }
 
     /// Returns the first stamp of the requests that a role with these addresses may still send.
@@ -200,22 +219,19 @@ impl LoginTable {
             None if login.address == *address || Some(login.user) == user_at_address => true,
             None => neighbours.contains(&(login.address.clone(), Spread::AllAtOnce)),
         };
-        // The requests that were held back for this address are its own.
-        let successor =
-            self.successor_of(server).filter(|successor| successor.address == *address && !successor.is_rival);
         let mut next = self.continued(address, Some(server), user);
+        let used = self.services.get(address);
         let mut connected = Vec::new();
         for login in self.logins.iter_mut().filter(|login| login.is_other_than(user)) {
             let is_connected = login.stage == LoginStage::Connected;
-            let mut end = login.end(now, dialed);
-            if login.server == Some(server) {
-                end = successor.as_ref().map_or(end, |successor| end.min(successor.since));
-            } else if !shares_address(login) {
+            let shares_server = login.server == Some(server);
+            let end = if shares_address(login) { login.end(now, dialed) } else { login.end_for(used, now) };
+            if !shares_server && !shares_address(login) {
                 if !is_connected && user != NO_USER && user_at_server != Some(user) {
                     next.first.anywhere = next.first.anywhere.max(end);
                 }
                 continue;
-            } else if is_connected && !replaces_connected(login) {
+            } else if !shares_server && is_connected && !replaces_connected(login) {
                 continue;
             }
             if is_connected {
@@ -226,6 +242,10 @@ impl LoginTable {
             }
             next.first.by_server = next.first.by_server.max(end);
             login.finish(end);
+        }
+        // A login that the program has given up has reached a new server. Its successor may lead there by now, too.
+        if user_at_server.is_none() && next.dropped.is_some() {
+            self.services.forget_answers_except(server);
         }
         self.add(next);
         connected
@@ -324,8 +344,9 @@ impl LoginTable {
     }
 
     /// Returns a connected login that knows all that the earlier ones at its address and its server have known.
-    fn continued(&mut self, address: &Address, server: Option<NodeId>, user: u64) -> OwnLogin {
-        let dropped = self.services.get_mut(address).and_then(|used| used.dropped);
+    fn continued(&self, address: &Address, server: Option<NodeId>, user: u64) -> OwnLogin {
+        let dropped = self.services.get(address).and_then(|used| used.dropped);
+        let made = self.services.get(address).and_then(|used| used.made);
         let at_address = self.latest_at(address);
         let at_server = server.and_then(|server| self.latest_of(server));
         let mut first = at_server.map(|login| login.first).unwrap_or_default();
@@ -335,7 +356,7 @@ impl LoginTable {
             server,
             user,
             stage: LoginStage::Connected,
-            began: at_address.filter(|login| login.user == user).map_or(self.now, |login| login.began),
+            began: at_address.map(|login| login.began).filter(|began| Some(*began) > made).unwrap_or(self.now),
             dropped: dropped.or_else(|| at_address?.dropped),
             first,
             logout_at_address: self.logout_at(address),
@@ -375,6 +396,20 @@ impl OwnLogin {
         }
     }
 
+    /// Returns the first stamp that no longer belongs to this login, if another user has logged in through an unrelated address.
+    fn end_for(&self, next: Option<&AddressUse>, now: Stamp) -> Stamp {
+        if let LoginStage::Ended(end) = self.stage {
+            return end;
+        }
+        // The requests that were held back for the next address are its own.
+        match (self.dropped, next) {
+            (Some(dropped), Some(next)) if !next.was_dialed_before(dropped) => {
+                next.made.map_or(now, |made| made.max(dropped))
+            }
+            _ => now,
+        }
+    }
+
     /// Ends the login, so that the requests before `end` fail even if the same user comes back.
     fn finish(&mut self, end: Stamp) {
         self.stage = LoginStage::Ended(end);
@@ -399,7 +434,7 @@ impl OwnLogin {
             (Some(made), None) => made > self.began.min(given_up) && may_lead_to_same_login(&self.address, address),
         });
         let (address, used) = candidates.max_by_key(|(address, used)| (used.made, address.as_str()))?;
-        let is_rival = ended.is_none() && used.dialed.is_some_and(|dialed| dialed < given_up);
+        let is_rival = ended.is_none() && used.was_dialed_before(given_up);
         Some(Successor { server, address: address.clone(), since: given_up.max(used.made?), is_rival })
     }
 }

@@ -109,9 +109,7 @@ impl Visit {
         let route = Entities::of(inner).known(&entity)?;
         let stamp = inner.own_logins.stamp();
         // The feed may still watch as the former user, and its queries have that user's values.
-        if let Some(server) = route.server_of_login(inner) {
-            inner.await_succession(server).await?;
-        }
+        route.await_succession(inner).await?;
         let logout = latest_logout(inner, &route);
         let mut task = None;
         let is_running = |feed: &Feed| feed.state.has_changed().is_ok() && feed.stamp >= logout;
