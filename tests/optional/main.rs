@@ -33,6 +33,7 @@ mod guest_references;
 mod guide_system;
 mod handshakes;
 mod limits;
+mod logins;
 mod macro_errors;
 mod method_timeouts;
 mod moving_entities;

@@ -2,7 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use distributed_actor::{ActorRef, CallError, Context, Limits, Node, SystemError, distributed_actor};
+use distributed_actor::{
+    ActorRef, CallError, Context, Limits, Node, SystemError, distributed_actor,
+    transport::{Proof, Transport, UnixTransport, handshake_connection},
+};
 use tempfile::TempDir;
 use tokio::net::{UnixListener, UnixStream};
 
@@ -110,4 +113,19 @@ async fn the_hook_and_the_method_learn_the_user_and_the_process_of_a_client() {
     let client = Node::builder().start().await.unwrap();
     let daemon: ActorRef<Daemon> = client.service(&address, "daemon").unwrap();
     assert_eq!(daemon.caller().await.unwrap(), (Some(user), Some(std::process::id()), false));
+}
+
+#[tokio::test]
+async fn a_wrapped_connection_keeps_the_process_of_its_peer() {
+    let (_directory, address, _) = place();
+    let mut listener = UnixTransport::new().listen(&address.parse().unwrap()).await.unwrap();
+    let server = serve(Node::builder()).await;
+    let client = Node::builder().start().await.unwrap();
+    let daemon: ActorRef<Daemon> = client.service(&address, "daemon").unwrap();
+    let accept = async {
+        let proven = listener.accept().await.unwrap().with_proof(Proof::None, None);
+        server.accept(handshake_connection("a client", async { Ok(proven) })).await.unwrap();
+    };
+    let (user, process, _) = tokio::join!(daemon.caller(), accept).0.unwrap();
+    assert_eq!((user.is_some(), process), (true, Some(std::process::id())));
 }

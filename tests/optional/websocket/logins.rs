@@ -206,3 +206,22 @@ async fn a_page_that_admit_refuses_learns_of_it_at_once() {
     assert!(login_at(&client.service(browser, "desk").unwrap()).await.unwrap_err().contains("has found no user"));
     assert_eq!(asked.load(Ordering::Relaxed), 2);
 }
+
+#[tokio::test]
+async fn a_page_outlasts_an_outage_of_the_store_of_sessions() {
+    let server = page().await;
+    server.register("desk", &server.spawn(Desk)).unwrap();
+    let (dials, mut seen) = watch::channel(0);
+    let pages = Pages::new(&server).try_login(async move |_| {
+        dials.send_modify(|count| *count += 1);
+        let is_down = *dials.borrow() % 3 != 0;
+        if is_down { Err("the store is down") } else { Ok(Some(Login::new("anna").with(Cookie("a".into())))) }
+    });
+    let client = page().await;
+    let desk: ActorRef<Desk> = client.service(format!("ws://{}/actors", serve(pages).await), "desk").unwrap();
+    assert_eq!(login_at(&desk).await.unwrap().0, "anna");
+    let screen = client.spawn(Desk);
+    desk.subscribe(screen.clone()).await.unwrap();
+    assert!(server.dismiss(client.id()));
+    timeout(Duration::from_secs(30), seen.wait_for(|count| *count == 6)).await.unwrap().unwrap();
+}

@@ -1,0 +1,193 @@
+//! A client logs out, or changes to another user.
+
+use distributed_actor::{ActorRef, Node, Outcome};
+use tokio::time::{Instant, sleep};
+
+use super::site::{Account, Desk, MS, Screen, Site, URLS, is_unauthorized, user_at};
+use crate::support::outcome;
+
+type Enter = fn(&Site, &Node, &'static str) -> ActorRef<Desk>;
+
+const BY_DIAL: Enter = |site, client, user| client.service(site.dial(0, user), "desk").unwrap();
+const BY_URL: Enter = |_, client, user| client.service(format!("{}{user}", URLS[0]), "desk").unwrap();
+
+/// Returns a client that has passed a callback as Anna, and so keeps her connection.
+async fn logged_in(enter: Enter, user: &'static str) -> (Site, Node, ActorRef<Desk>) {
+    let site = Site::start().await;
+    let client = site.client().await;
+    let desk = enter(&site, &client, user);
+    desk.join(client.spawn(Screen)).await.unwrap();
+    (site, client, desk)
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_change_of_the_dial_or_the_url_the_first_request_of_any_kind_runs_as_the_next_user() {
+    for (first, second) in [(BY_DIAL, BY_DIAL), (BY_URL, BY_URL), (BY_URL, BY_DIAL)] {
+        for way in 0..4 {
+            let (site, client, annas) = logged_in(first, "anna").await;
+            let plain = annas.plain().await.unwrap();
+            let account: ActorRef<Account> = client.entity("old");
+            let mut subscription = account.reader().live().await.unwrap();
+            assert_eq!(subscription.next().await, Some(Ok("anna".into())));
+            drop(annas);
+            let _bens = second(&site, &client, "ben");
+            let user = match way {
+                0 => user_at(&plain).await,
+                1 => account.reader().await,
+                2 => client.entity::<Account>("new").reader().await,
+                _ => account.reader().live().await.unwrap().next().await.unwrap(),
+            };
+            assert_eq!(user, Ok("ben".into()), "way {way}");
+            assert_eq!(subscription.next().await, Some(Ok("ben".into())));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_dial_that_is_refused_does_not_fall_back_to_the_former_user() {
+    let (site, client, annas) = logged_in(BY_DIAL, "anna").await;
+    let plain = annas.plain().await.unwrap();
+    drop(annas);
+    site.state().cookie = None;
+    let _refused = BY_DIAL(&site, &client, "");
+    assert!(is_unauthorized(&user_at(&plain).await));
+    assert!(is_unauthorized(&client.entity::<Account>("a").reader().await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_service_at_another_server_leaves_the_login_and_the_order_of_its_messages_alone() {
+    let (site, client, annas) = logged_in(BY_DIAL, "anna").await;
+    let plain = annas.plain().await.unwrap();
+    drop(annas);
+    let _other: ActorRef<Desk> = client.service(site.dial(1, "ben"), "desk").unwrap();
+    for number in 0..20 {
+        plain.work(number.to_string(), 0).send().unwrap();
+        sleep(MS).await;
+    }
+    plain.work("20".into(), 0).await.unwrap();
+    let expected: Vec<_> = (0..=20).map(|number| (number.to_string(), "anna".to_owned())).collect();
+    assert_eq!(site.take_runs(), expected);
+
+    site.state().is_offline[1] = true;
+    let _down: ActorRef<Desk> = client.service(URLS[1], "desk").unwrap();
+    assert_eq!(user_at(&plain).await, Ok("anna".into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_logout_fails_the_calls_that_wait_at_once_and_the_next_call_logs_in_anew() {
+    for next in ["anna", "ben"] {
+        let (site, client, desk) = logged_in(BY_URL, "").await;
+        let plain = desk.plain().await.unwrap();
+        let account: ActorRef<Account> = client.entity("a");
+        site.begin_outage();
+        sleep(MS).await;
+        desk.work("anna".into(), 0).send().unwrap();
+        account.work("anna".into(), 0).send().unwrap();
+        let log_out = async {
+            sleep(2000 * MS).await;
+            site.state().cookie = Some(next);
+            site.end_outage();
+            client.log_out(URLS[0]).await;
+            Instant::now()
+        };
+        let (of_service, of_entity, logged_out_at) = tokio::join!(user_at(&desk), account.reader(), log_out);
+        assert!(is_unauthorized(&of_service) && is_unauthorized(&of_entity), "{of_service:?}, {of_entity:?}");
+        assert_eq!(logged_out_at, Instant::now());
+        assert_eq!(user_at(&plain).await, Ok(next.into()));
+        assert_eq!((site.take_runs().len(), client.dead_letters()), (1, 2));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_logout_leaves_the_outcome_of_running_calls_unknown_and_ends_callbacks_and_subscriptions() {
+    let (site, client, desk) = logged_in(BY_URL, "").await;
+    let account: ActorRef<Account> = client.entity("a");
+    let mut subscription = account.reader().live().await.unwrap();
+    subscription.next().await;
+    let log_out = async {
+        sleep(100 * MS).await;
+        client.log_out(URLS[0]).await;
+    };
+    let repeated = account.work("anna".into(), 500).exactly_once();
+    let (plain, repeated, ()) = tokio::join!(desk.work("anna".into(), 500), repeated, log_out);
+    assert_eq!([outcome(plain), outcome(repeated)], [Outcome::Unknown; 2]);
+    assert!(is_unauthorized(&subscription.next().await.unwrap()));
+    assert_eq!(site.state().dials, 1);
+    assert_eq!(desk.show_latest().await, Ok(None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dial_that_has_begun_before_a_logout_does_not_log_in() {
+    let site = Site::start().await;
+    let client = site.client().await;
+    let desk = BY_URL(&site, &client, "");
+    let change = async {
+        sleep(MS).await;
+        site.state().cookie = Some("ben");
+        client.log_out(URLS[0]).await;
+        user_at(&desk).await
+    };
+    let (annas, bens) = tokio::join!(user_at(&desk), change);
+    assert!(is_unauthorized(&annas), "{annas:?}");
+    assert_eq!(bens, Ok("ben".into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_logout_concerns_only_its_own_address() {
+    let (site, client, annas) = logged_in(BY_URL, "anna").await;
+    drop(annas);
+    let bens = BY_URL(&site, &client, "ben");
+    let log_out = async {
+        sleep(100 * MS).await;
+        for address in ["site://0:80/anna", URLS[1], "no address"] {
+            client.log_out(address).await;
+        }
+    };
+    assert_eq!(tokio::join!(bens.work("ben".into(), 500), log_out).0, Ok("ben".into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn replicas_change_their_user_together_and_outlast_the_refusal_of_one() {
+    for (cookie, user) in [(Some("ben"), "ben"), (None, "anna")] {
+        let site = Site::start().await;
+        let client = site.client().await;
+        let desk: ActorRef<Desk> = client.replicas(URLS, "desk").unwrap();
+        user_at(&desk).await.unwrap();
+        site.state().cookie = cookie;
+        site.cut(0);
+        sleep(1000 * MS).await;
+        for _ in 0..50 {
+            assert_eq!(user_at(&desk).await, Ok(user.into()));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_of_a_service_moves_to_another_server_only_as_its_own_user() {
+    for next in ["anna", "ben"] {
+        let site = Site::start().await;
+        let client = site.client().await;
+        let desk: ActorRef<Desk> = client.service(URLS, "desk").unwrap();
+        user_at(&desk).await.unwrap();
+        site.state().cookie = Some(next);
+        site.server(0).unregister("desk");
+        let moved = user_at(&desk).await;
+        assert!(if next == "anna" { moved == Ok(next.into()) } else { is_unauthorized(&moved) }, "{moved:?}");
+        assert_eq!(user_at(&desk).await, Ok(next.into()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_calls_that_cause_the_first_dial_after_an_outage_run_as_the_next_user() {
+    let site = Site::start().await;
+    let client = site.client().await;
+    let desk = BY_DIAL(&site, &client, "");
+    user_at(&desk).await.unwrap();
+    site.begin_outage();
+    sleep(MS).await;
+    user_at(&desk).await.unwrap_err();
+    sleep(2000 * MS).await;
+    site.state().cookie = Some("ben");
+    site.end_outage();
+    assert_eq!(tokio::join!(user_at(&desk), user_at(&desk)), (Ok("ben".into()), Ok("ben".into())));
+}
