@@ -28,7 +28,7 @@ impl Room {
         if text.trim().is_empty() || text.chars().count() > 2000 {
             return Err("a line has 1 to 2,000 characters".into());
         }
-        let user = ctx.metadata("user").ok_or("there is no user")?.into();
+        let user = ctx.user().ok_or("there is no user")?.into();
         self.lines.push(Line { user, text, at: UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() });
         self.lines.truncate(1000);
         Ok(())

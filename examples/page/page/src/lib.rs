@@ -19,6 +19,7 @@ impl Screen for Lines {
 #[wasm_bindgen]
 pub struct Chat {
     node: Node,
+    address: String,
     room: ActorRef<dyn Room>,
     screen: ActorRef<dyn Screen>,
 }
@@ -29,9 +30,9 @@ impl Chat {
     pub async fn start(address: String) -> Result<Self, JsError> {
         console_error_panic_hook::set_once();
         let node = Node::builder().start().await?;
-        let room = node.service(address, "room")?;
+        let room = node.service(&address, "room")?;
         let screen = node.spawn(Lines).into();
-        Ok(Self { node, room, screen })
+        Ok(Self { node, address, room, screen })
     }
 
     /// Joins the room, and again whenever the server was restarted or the page has slept. Returns when the user has to log in.
@@ -54,6 +55,11 @@ impl Chat {
             TimeoutFuture::new(100).await;
         }
         Err(JsError::new("the node has ended"))
+    }
+
+    /// Ends the connection of the former user. The next call logs in with the cookie that the browser has now.
+    pub async fn log_out(&self) {
+        self.node.log_out(&self.address).await;
     }
 
     /// Says something in the room.

@@ -36,7 +36,7 @@ impl Room for Lobby {
     }
 
     fn say(&mut self, #[ctx] ctx: &Context<Self>, text: String) -> Result<(), String> {
-        let user = ctx.metadata("user").ok_or("log in first")?;
+        let user = ctx.user().ok_or("log in first")?;
         let line = format!("{user}: {text}");
         self.screens.retain(ActorRef::is_alive);
         for screen in &self.screens {

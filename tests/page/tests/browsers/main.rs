@@ -221,10 +221,12 @@ async fn the_example_works_in_both_browsers_through_logouts_and_a_restart_of_its
     }
     let status = |text| format!("document.getElementById('status')?.textContent == '{text}'");
     for (round, names) in
-        [("before", ["anna", "ben"]), ("after a logout", ["cleo", "dora"]), ("after", ["anna", "ben"])]
+        [("before", ["anna", "ben"]), ("after a logout", ["cleo", "dora"]), ("over another login", ["emil", "finn"]), ("after", ["anna", "ben"])]
     {
         for (browser, name) in browsers.iter_mut().zip(names) {
-            browser.until("document.forms.login?.onsubmit && !document.forms.login.hidden").await;
+            browser.until("document.forms.login?.onsubmit").await;
+            // The status of the former login must not count.
+            browser.evaluate("document.getElementById('status').textContent = ''").await;
             browser
                 .evaluate(&format!("(document.forms.login[0].value = '{name}', document.forms.login[1].click())"))
                 .await;
@@ -247,6 +249,9 @@ async fn the_example_works_in_both_browsers_through_logouts_and_a_restart_of_its
             }
             continue;
         }
+        if round == "after a logout" {
+            continue;
+        }
         // The sessions end with the server.
         server.kill().await.unwrap();
         for browser in &mut browsers {
@@ -255,6 +260,6 @@ async fn the_example_works_in_both_browsers_through_logouts_and_a_restart_of_its
         server = run_example(&address).await.0;
     }
     for browser in &mut browsers {
-        assert_eq!(browser.evaluate("lines.textContent.match(/^\\w+: /gm).length").await, "6");
+        assert_eq!(browser.evaluate("lines.textContent.match(/^\\w+: /gm).length").await, "8");
     }
 }
