@@ -199,7 +199,7 @@ impl Gateway {
     ///     Gateway::new(node).admit(async |request: &mut Admission| {
     ///         let token = request.token().ok_or(Denied::Unauthenticated)?;
     ///         let user = user_of(token).await.ok_or(Denied::Unauthenticated)?;
-    ///         request.set_metadata("user", user); // methods read `ctx.metadata("user")`
+    ///         request.set_metadata("user", user); // methods read `ctx.user()`
     ///         Ok(())
     ///     })
     /// }
