@@ -39,7 +39,7 @@ impl RareFields {
 }
 
 /// A secret for the node of a called actor. Unlike metadata, it is not passed on to the calls that the method makes.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Credential(Arc<String>);
 
 impl Credential {

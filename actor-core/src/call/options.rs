@@ -96,7 +96,9 @@ impl<A: ?Sized + Callable> Context<A> {
         self.scope.as_ref()?.metadata()?.get(key)
     }
 
-    /// Returns the user for whom the running call was made. The calls and messages that follow from it have that user, too.
+    /// Returns the user for whom the running call was made.
+    ///
+    /// The calls and messages of the method have that user, too. Its timers, tasks and posts have none.
     ///
     /// A node takes the user from the login of a connection, from its hook `admit`, or from the hook of a gateway. A guest cannot
     /// claim one. Code on this node names a user with the [metadata](crate::Call::metadata) `user`. So can a peer that is no guest,

@@ -130,7 +130,12 @@ async fn a_reference_to_the_screen_of_one_user_does_not_reach_the_next_user_of_t
         desk.join(screen.clone()).await.unwrap();
         let bens = carls.latest_screen().await.unwrap();
         assert_eq!(carls.show(annas).await.ok().flatten(), None, "{holder}");
-        assert!(carls.show(bens).await.unwrap().is_some(), "{holder}");
+        assert!(carls.show(bens.clone()).await.unwrap().is_some(), "{holder}");
+
+        site.server(0).dismiss_user("ben");
+        sleep(100 * MS).await;
+        desk.join(screen.clone()).await.unwrap();
+        assert_eq!(carls.latest_screen().await == Ok(bens), holder != "trusted");
         assert_eq!(desk.latest_screen().await, Ok(screen));
     }
 }
@@ -151,5 +156,21 @@ async fn the_user_of_a_connection_is_present_while_it_subscribes() {
         drop(second);
         sleep(100 * MS).await;
         assert_eq!(here.present().await.unwrap(), [""; 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_subscriptions_of_two_tokens_have_their_own_users() {
+    let site = Site::start().await;
+    for login in ["guest", "trusted", "cleo"] {
+        let (client, _desk) = enter(&site, login).await;
+        let account: ActorRef<Account> = client.entity(login);
+        let mut subscriptions = Vec::new();
+        for user in ["anna", "ben"] {
+            let mut subscription = ActorRef::with_credential(&account, user).reader().live().await.unwrap();
+            assert_eq!(subscription.next().await, Some(Ok(user.into())));
+            subscriptions.push(subscription);
+        }
+        assert_eq!(account.present().await.unwrap(), ["anna", "ben"]);
     }
 }

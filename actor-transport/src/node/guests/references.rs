@@ -73,12 +73,11 @@ impl Node {
         }
     }
 
-    /// Returns the id with the guest's alias, under which a reference to its actor is encoded. Returns `None` if the plain
-    /// id is encoded: if the actor is not a guest's, or if the message is for a guest that may get that id.
+    /// Returns the id under which a reference to a guest's actor is encoded. Returns `None` if the actor is not a guest's.
     pub(crate) fn alias_of(&self, id: &ActorId) -> Option<ActorId> {
         let guest = self.guest_at(id.node())?;
-        if receiving_guest().is_some_and(|receiver| guest.shows_id_to(&self.inner, receiver)) {
-            return None;
+        if let Some(receiver) = receiving_guest() {
+            return Some(ActorId::new(guest.id_shown_to(&self.inner, receiver), id.instance()));
         }
         guest.is_alias_used.store(true, Ordering::Relaxed);
         Some(ActorId::new(guest.alias, id.instance()))
@@ -100,8 +99,11 @@ impl Node {
                 *id = ActorId::new(inner.id, NO_INSTANCE);
                 return Self::towards(inner, None);
             };
-            if let Some(owner) = &owner {
-                // The sender may know the actor by its alias.
+            if let Some(owner) = &owner
+                && owner.node != id.node()
+            {
+                // The sender has counted the reference under the id that it was shown, so that one has to be handed back.
+                drop(inner.hold(id));
                 *id = ActorId::new(owner.node, id.instance());
             }
             return Self::towards(inner, owner);
@@ -113,15 +115,21 @@ impl Node {
 }
 
 impl Guest {
-    /// Returns `true` if the guest with the alias `receiver` is sent this guest's actors under their own ids.
-    fn shows_id_to(&self, inner: &Inner, receiver: NodeId) -> bool {
-        if let Some(receiver) = inner.guests.by_alias.get(&receiver)
-            && receiver.node == self.node
-        {
-            return receiver.user == self.user;
-        }
-        let owner = self.id_owner.get_or_init(|| inner.guests.shown_ids.owner_of(self.node, self.user.clone()));
-        owner.user == self.user
+    /// Returns the node id under which the guest with the alias `receiver` is sent this guest's actors.
+    fn id_shown_to(&self, inner: &Inner, receiver: NodeId) -> NodeId {
+        let guests = &inner.guests;
+        let has_own_id = match guests.by_alias.get(&receiver) {
+            Some(receiver) if receiver.node == self.node => receiver.user == self.user,
+            _ => {
+                self.id_owner.get_or_init(|| guests.shown_ids.owner_of(self.node, self.user.clone())).user == self.user
+            }
+        };
+        if has_own_id { self.node } else { guests.shown_ids.id_of_later_user(self.node, self.user.as_deref()) }
+    }
+
+    /// Returns `true` if another user has logged in at the guest's node.
+    fn is_replaced(&self, inner: &Inner) -> bool {
+        inner.guests.by_id.get(&self.node).is_some_and(|latest| latest.user != self.user)
     }
 }
 
@@ -190,7 +198,9 @@ fn passed_by_guest(inner: &Inner, guest: &Arc<Guest>, id: &ActorId) -> Option<Op
     } else if id.node() == guest.node {
         Some(Some(guest.clone()))
     } else {
-        let kept = inner.lent.get(guest.node, id)?;
-        if guest.has_left() { None } else { Some(KeepAlive::into_guest(kept)) }
+        let owner = inner.lent.get(guest.node, id)?.into_guest();
+        // The reference would be equal to one of the next user.
+        let is_replaced = owner.as_ref().is_some_and(|owner| owner.is_replaced(inner));
+        if guest.has_left() || is_replaced { None } else { Some(owner) }
     }
 }

@@ -23,7 +23,7 @@ impl Node {
     /// - The server forgets the references and callbacks of a guest. References to services and entities stay valid.
     ///
     /// Returns when the connection is closed. The server may not have noticed that yet, and the user's session there goes on. An
-    /// invalid address has no login, and is logged as an error.
+    /// address that is invalid, or that the node does not use, ends no login and is reported in the log.
     ///
     /// ```
     /// # use std::sync::Mutex;
@@ -113,6 +113,9 @@ impl Inner {
     }
 
     async fn log_out(&self, addresses: &[Address]) {
+        if !addresses.iter().any(|address| self.uses_address(address)) {
+            tracing::warn!("`log_out` has ended no login; pass the address of the service, or a clone of its `Dial`");
+        }
         let addresses = self.own_logins.record(|table| table.with_neighbours(addresses));
         // The logins end before their links, so that no request that loses its link dials again.
         let servers = self.end_logins(&addresses);
@@ -129,6 +132,12 @@ impl Inner {
                 link.abort();
             }
         }
+    }
+
+    fn uses_address(&self, address: &Address) -> bool {
+        let is_listed =
+            self.own_logins.record(|table| table.services.get(address).is_some() || table.has_had_login_at(address));
+        is_listed || self.is_programs(address) || !self.peers.with_address(address).is_empty()
     }
 
     /// Records a logout, and returns the servers that it concerns.

@@ -220,9 +220,12 @@ async fn the_example_works_in_both_browsers_through_logouts_and_a_restart_of_its
         browser.open(&format!("http://{address}/")).await;
     }
     let status = |text| format!("document.getElementById('status')?.textContent == '{text}'");
-    for (round, names) in
-        [("before", ["anna", "ben"]), ("after a logout", ["cleo", "dora"]), ("over another login", ["emil", "finn"]), ("after", ["anna", "ben"])]
-    {
+    for (round, names) in [
+        ("before", ["anna", "ben"]),
+        ("after a logout", ["cleo", "dora"]),
+        ("over another login", ["emil", "finn"]),
+        ("after", ["anna", "ben"]),
+    ] {
         for (browser, name) in browsers.iter_mut().zip(names) {
             browser.until("document.forms.login?.onsubmit").await;
             // The status of the former login must not count.
