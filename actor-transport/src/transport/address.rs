@@ -242,7 +242,7 @@ impl IntoAddress for String {
     }
 }
 
-/// Converts one address, or an array, slice or `Vec` of them, into a list. A [`Dial`](crate::Dial) counts as one address.
+/// Converts one address, or an array, slice or `Vec` of them, into a list. A [`Dial`](crate::Dial) takes the place of the whole list.
 pub trait IntoAddresses {
     /// Converts `self` into addresses.
     ///

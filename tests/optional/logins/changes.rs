@@ -59,7 +59,8 @@ async fn a_new_service_at_another_server_leaves_the_login_and_the_order_of_its_m
     let (site, client, annas) = logged_in(BY_DIAL, "anna").await;
     let plain = annas.plain().await.unwrap();
     drop(annas);
-    let _other: ActorRef<Desk> = client.service(site.dial(1, "ben"), "desk").unwrap();
+    let dial = site.dial(1, "ben");
+    let other: ActorRef<Desk> = client.service(dial.clone(), "desk").unwrap();
     for number in 0..20 {
         plain.work(number.to_string(), 0).send().unwrap();
         sleep(MS).await;
@@ -69,6 +70,10 @@ async fn a_new_service_at_another_server_leaves_the_login_and_the_order_of_its_m
     assert_eq!(site.take_runs(), expected);
 
     site.state().is_offline[1] = true;
+    drop(other);
+    site.cut(1);
+    sleep(MS).await;
+    let _known: ActorRef<Desk> = client.service(dial, "desk").unwrap();
     let _down: ActorRef<Desk> = client.service(URLS[1], "desk").unwrap();
     assert_eq!(user_at(&plain).await, Ok("anna".into()));
 }
@@ -190,4 +195,53 @@ async fn the_calls_that_cause_the_first_dial_after_an_outage_run_as_the_next_use
     site.state().cookie = Some("ben");
     site.end_outage();
     assert_eq!(tokio::join!(user_at(&desk), user_at(&desk)), (Ok("ben".into()), Ok("ben".into())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_messages_for_a_new_dial_never_use_the_former_login_whatever_the_program_does_next() {
+    for next in 0..3 {
+        let (site, client, annas) = logged_in(BY_DIAL, "anna").await;
+        let plain = annas.plain().await.unwrap();
+        drop(annas);
+        site.state().is_offline[1] = true;
+        let mut services = vec![BY_DIAL(&site, &client, "ben")];
+        plain.work("ben".into(), 0).send().unwrap();
+        client.entity::<Account>("a").work("ben".into(), 0).send().unwrap();
+        match next {
+            0 => services.clear(),
+            1 => services[0] = BY_DIAL(&site, &client, "cleo"),
+            _ => services.push(client.service(site.dial(1, "ben"), "desk").unwrap()),
+        }
+        sleep(1000 * MS).await;
+        let runs = if next == 2 { 2 } else { 0 };
+        assert_eq!(site.take_runs(), vec![("ben".to_owned(), "ben".to_owned()); runs], "{next}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_logout_does_not_fall_back_to_another_service_that_the_program_still_has() {
+    let (site, client, _admins) = logged_in(BY_URL, "admin").await;
+    client.log_out("site://0:80/admin").await;
+    let desk = BY_URL(&site, &client, "");
+    user_at(&desk).await.unwrap();
+    let _unused = BY_DIAL(&site, &client, "root");
+    site.state().cookie = Some("ben");
+    client.log_out(URLS[0]).await;
+    assert_eq!(client.entity::<Account>("a").reader().await, Ok("ben".into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_name_at_a_lost_server_does_not_fail_the_calls_that_wait_for_a_restart() {
+    let (site, client, _desk) = logged_in(BY_URL, "anna").await;
+    let account: ActorRef<Account> = client.entity("a");
+    account.reader().await.unwrap();
+    let other: ActorRef<Desk> = client.service(site.dial(1, "anna@corp"), "desk").unwrap();
+    user_at(&other).await.unwrap();
+    site.begin_outage();
+    site.restart(0).await;
+    let come_back = async {
+        sleep(100 * MS).await;
+        site.state().is_offline[0] = false;
+    };
+    assert_eq!(tokio::join!(account.work("anna".into(), 0).exactly_once(), come_back).0, Ok("anna".into()));
 }

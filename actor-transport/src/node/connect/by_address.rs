@@ -288,12 +288,6 @@ impl Inner {
         }
     }
 
-    /// Returns `true` if the program has changed from the login of a link to this address.
-    fn is_successor(&self, link: &PeerLink, address: &Address) -> bool {
-        let Some(successor) = self.own_logins.read(|table| table.successor_of(link.peer())) else { return false };
-        successor.address == *address && !(successor.is_rival && link.has_references_or_streams())
-    }
-
     /// Ends a link, so that another address can log in at its peer.
     ///
     /// # Errors

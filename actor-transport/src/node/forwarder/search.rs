@@ -89,6 +89,7 @@ impl Search {
         queue.search_stamp = stamp;
         queue.unconfirmed = None;
         queue.is_outdated = false;
+        queue.pauses = None;
     }
 
     /// Returns the first stamp of the requests that may go to the node on which the actor was just found.

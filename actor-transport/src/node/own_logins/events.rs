@@ -18,8 +18,9 @@ impl Node {
     /// [connection](crate::PeerConnection). The login also ends at the other addresses of a service that has this one. Call this
     /// **after** the cookie or the password has changed, because a call in between would log the former user in again.
     ///
-    /// - Calls and messages that were not sent fail with `Unauthorized`. A call that may have run has the outcome `Unknown`.
-    /// - Streams and live values end with an error, and monitors report `NodeLost`.
+    /// - Calls and messages that were not sent fail with `Unauthorized`. A call that may have run has the outcome `Unknown`. So await
+    ///   your last call first. A call that was not polled yet is not pending, and belongs to the next login.
+    /// - Streams and live values end with an error, and the monitors of actors and services report `NodeLost`.
     /// - The server forgets the references and callbacks of a guest. References to services and entities stay valid.
     ///
     /// Returns when the connection is closed. The server may not have noticed that yet, and the user's session there goes on. An
@@ -99,17 +100,10 @@ impl Inner {
             return;
         }
         logins.ended.notify_waiters();
-        for former in replaced {
-            self.end_link(former);
+        for former in replaced.into_iter().filter_map(|former| self.peers.attached(former)) {
+            former.hang_up_with(Goodbye::LoggedOut);
         }
-        // The requests that wait in a link would leave as soon as it has the connection.
-        let first = logins.read(|table| table.first_of(server).by_server);
-        if let Some(link) = self.peers.any_link(server)
-            && link.side().is_none()
-            && link.oldest_stamp.load(Ordering::Relaxed) < first
-        {
-            self.end_link(server);
-        }
+        self.fail_waiting_link(server);
     }
 
     async fn log_out(&self, addresses: &[Address]) {
@@ -117,16 +111,25 @@ impl Inner {
             tracing::warn!("`log_out` has ended no login; pass the address of the service, or a clone of its `Dial`");
         }
         let addresses = self.own_logins.record(|table| table.with_neighbours(addresses));
-        // The logins end before their links, so that no request that loses its link dials again.
-        let servers = self.end_logins(&addresses);
-        let mut connections = Vec::new();
-        for server in servers {
-            connections.extend(self.end_link(server));
-            self.lent.forget(server);
-            self.peers.end_pause(server);
+        // The connections go silent first. A call that another thread still sends is then older than the logout, and is not repeated
+        // as the next user. They close last, so that no request that loses its link dials again.
+        let mut connections: Vec<_> = addresses.iter().flat_map(|address| self.connections_at(address)).collect();
+        for link in &connections {
+            link.with(|session| session.goodbye(Goodbye::LoggedOut));
         }
-        // Another thread may have sent a call over one of these links meanwhile. It must not be repeated as the next user.
-        self.end_logins(&addresses);
+        let servers = self.end_logins(&addresses);
+        for server in &servers {
+            self.fail_waiting_link(*server);
+            self.peers.end_pause(*server);
+            // A dial may have ended meanwhile.
+            connections.extend(self.peers.attached(*server));
+        }
+        for link in &connections {
+            link.hang_up_with(Goodbye::LoggedOut);
+        }
+        for server in servers {
+            self.lent.forget(server);
+        }
         for link in connections {
             if self.runtimes.within(self.limits.write_stall_max, link.gone()).await.is_none() {
                 link.abort();
@@ -140,12 +143,24 @@ impl Inner {
         is_listed || self.is_programs(address) || !self.peers.with_address(address).is_empty()
     }
 
+    fn peers_at(&self, address: &Address) -> Vec<NodeId> {
+        let mut peers = self.peers.with_address(address);
+        peers.extend(self.peer_at(address));
+        peers
+    }
+
+    /// Returns the connections that have the login of an address.
+    fn connections_at(&self, address: &Address) -> Vec<Arc<PeerLink>> {
+        let links = self.peers_at(address).into_iter().filter_map(|peer| self.peers.attached(peer));
+        links.filter(|link| link.dialed.get().is_none_or(|(dialed, _)| dialed == address)).collect()
+    }
+
     /// Records a logout, and returns the servers that it concerns.
     fn end_logins(&self, addresses: &[Address]) -> Vec<NodeId> {
         let mut servers = Vec::new();
         for address in addresses {
-            let mut peers = self.peers.with_address(address);
-            peers.extend(self.peer_at(address));
+            let peers = self.peers_at(address);
+            self.connector.known_at.end_pauses(address);
             // As after a refusal, only a request dials again.
             self.connector.known_at.set_denied(address, true);
             servers.extend(self.own_logins.record(|table| table.log_out(address, &peers)));
@@ -154,16 +169,16 @@ impl Inner {
         servers
     }
 
-    /// Ends the link to a server, because its login has ended. Returns the link if it has had a connection.
-    fn end_link(&self, server: NodeId) -> Option<Arc<PeerLink>> {
-        let link = self.peers.any_link(server)?;
-        if link.side().is_some() {
-            link.hang_up_with(Goodbye::LoggedOut);
-            return Some(link);
+    /// Fails the link to a server if requests of a former login wait in it. They would leave as soon as it has a connection.
+    fn fail_waiting_link(&self, server: NodeId) {
+        let first = self.own_logins.read(|table| table.first_of(server).by_server);
+        if let Some(link) = self.peers.any_link(server)
+            && link.side().is_none()
+            && link.oldest_stamp.load(Ordering::Relaxed) < first
+        {
+            self.peers.lost(&link);
+            link.fail(login_ended());
         }
-        self.peers.lost(&link);
-        link.fail(login_ended());
-        None
     }
 }
 

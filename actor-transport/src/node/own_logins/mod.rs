@@ -4,12 +4,13 @@
 //! dropped. A request gets the latest number, its *stamp*, and keeps that through queues and repeats. A login knows the first stamp
 //! that belongs to it, and older requests fail. A server announces a hash of the user, by which the node sees that a login is new.
 //!
-//! - `table.rs` has the logins, and decides when one ends. It does no I/O.
+//! - `login.rs` says which requests belong to one login. `table.rs` has all of them, and decides when one ends. Neither does I/O.
 //! - `service_addresses.rs` knows at which addresses the program has services.
 //! - `events.rs` reports dials and logouts to the table, and closes the connections of the logins that end.
 //! - `succession.rs` holds requests back while the program changes to another `Dial` or URL.
 
 mod events;
+mod login;
 pub(crate) mod service_addresses;
 pub(crate) mod succession;
 pub(crate) mod table;

@@ -8,10 +8,10 @@ use std::sync::{Arc, OnceLock, atomic::Ordering};
 use actor_core::{BoxFuture, Header, NodeId, SystemError};
 use actor_wire::OnDrop;
 
-use super::{Stamp, login_ended};
+use super::{Stamp, login::Successor, login_ended};
 use crate::{
     Address,
-    node::{Inner, calls::held_back::HeldBack},
+    node::{Inner, PeerLink, calls::held_back::HeldBack, connect::known_addresses::Endpoint},
 };
 
 /// The dial of a login's successor, and the requests that wait for it.
@@ -48,7 +48,7 @@ impl Inner {
         header: &Header,
         request: BoxFuture<'static, Result<T, SystemError>>,
     ) -> Result<T, SystemError> {
-        let succession = if self.successor_for(server, stamp, reached).is_some() {
+        let succession = if self.awaits_successor(server, stamp, reached) {
             self.begin_succession(server)
         } else if let Some(succession) = self.connector.successions.get(&server) {
             succession
@@ -58,7 +58,7 @@ impl Inner {
         let inner = self.clone();
         let ended = Arc::downgrade(&succession);
         let checked = Box::pin(async move {
-            if inner.successor_for(server, stamp, reached).is_none() {
+            if !inner.awaits_successor(server, stamp, reached) {
                 return request.await;
             }
             let failure = ended.upgrade().and_then(|ended| ended.failure.get().cloned());
@@ -78,20 +78,35 @@ impl Inner {
         Box::pin(self.after_succession(server, request, &header, Box::pin(async { Ok(()) }))).await
     }
 
+    /// Returns `true` if the program has changed from the login of a link to this address.
+    pub(crate) fn is_successor(&self, link: &PeerLink, address: &Address) -> bool {
+        let successors = self.successors_of(link.peer());
+        let Some(successor) = successors.iter().find(|successor| successor.address == *address) else { return false };
+        // References keep their login against a rival, unless the request of an entity waits for that.
+        !successor.is_rival || !link.has_references_or_streams() || self.holds_requests_for(link.peer())
+    }
+
     #[inline(never)]
     fn looks_for_successor(&self, server: NodeId) -> bool {
-        let logins = &self.own_logins;
-        if logins.has_successors.load(Ordering::Acquire) && logins.read(|table| table.successor_of(server)).is_some() {
-            return true;
-        }
+        !self.successors_of(server).is_empty() || self.holds_requests_for(server)
+    }
+
+    fn holds_requests_for(&self, server: NodeId) -> bool {
         self.connector.successions.get(&server).is_some_and(|succession| succession.requests.is_holding())
     }
 
-    /// Returns the address that has to be dialed before a request may go to a server.
-    fn successor_for(&self, server: NodeId, stamp: Stamp, reached: Reached) -> Option<Address> {
-        let successor = self.own_logins.read(|table| table.successor_of(server))?;
-        let keeps_login = stamp < successor.since || (successor.is_rival && reached == Reached::ByReference);
-        if keeps_login { None } else { Some(successor.address) }
+    fn successors_of(&self, server: NodeId) -> Vec<Successor> {
+        if !self.own_logins.has_successors.load(Ordering::Acquire) {
+            return Vec::new();
+        }
+        self.own_logins.read(|table| table.successors_of(server))
+    }
+
+    /// Returns `true` if another address has to be dialed before a request may go to a server.
+    fn awaits_successor(&self, server: NodeId, stamp: Stamp, reached: Reached) -> bool {
+        let concerns_request =
+            |successor: &Successor| stamp >= successor.since && (!successor.is_rival || reached == Reached::ByName);
+        self.successors_of(server).iter().any(concerns_request)
     }
 
     /// Returns the succession at a server, and starts its task if it has none.
@@ -119,17 +134,18 @@ impl Inner {
         succession
     }
 
-    /// Dials the successors of a login, until one has replaced it, or all are known to lead elsewhere.
+    /// Dials each successor of a login once, until one has replaced it. Returns the last error.
     async fn dial_successors(self: &Arc<Self>, server: NodeId) -> Result<(), SystemError> {
-        let mut dialed = None;
-        while let Some(successor) = self.own_logins.read(|table| table.successor_of(server))
-            && dialed.as_ref() != Some(&successor)
-        {
-            let link = self.link_at(&successor.address).await?;
-            // The address may have had a connection already.
-            self.note_answer(&successor.address, link.peer());
-            dialed = Some(successor);
+        let mut dialed = Vec::new();
+        let mut result = Ok(());
+        while let Some(successor) = self.successors_of(server).into_iter().find(|next| !dialed.contains(next)) {
+            match self.link_at_shared_pace(&Endpoint::any(&successor.address)).await {
+                // The address may have had a connection already.
+                Ok(link) => self.note_answer(&successor.address, link.peer()),
+                Err(error) => result = Err(error),
+            }
+            dialed.push(successor);
         }
-        Ok(())
+        result
     }
 }

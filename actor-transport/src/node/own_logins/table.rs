@@ -1,18 +1,17 @@
-//! The logins of a node, and which requests belong to each.
+//! The logins of a node, and the events that end them.
 //!
 //! A login goes on while its server names the same user. It ends with a logout, with a refusal, and when another user logs in at
 //! the same server, the same address, or another address of the same service.
-//!
-//! The node cannot see when a cookie changes. So a request that is made without a connection belongs to the former user as soon as
-//! it has to wait for an outage. If its own dial succeeds, it belongs to the user whom that logs in.
 
-use std::collections::HashSet;
+use std::{cmp::Reverse, collections::HashSet, mem};
 
 use actor_core::NodeId;
+use actor_wire::sort_by_key;
 
 use super::{
     NO_USER, Stamp,
-    service_addresses::{AddressUse, ServiceAddresses, Spread},
+    login::{FirstStamps, LoginStage, OwnLogin, Successor, may_lead_to_same_login},
+    service_addresses::{ServiceAddresses, Spread},
 };
 use crate::Address;
 
@@ -26,49 +25,7 @@ pub(crate) struct LoginTable {
     /// One for each pair of an address and a server, in the order of their latest connections.
     logins: Vec<OwnLogin>,
     pub(crate) services: ServiceAddresses,
-    /// At most one for each server.
     successors: Vec<Successor>,
-}
-
-/// The latest login at a server, through one address.
-pub(crate) struct OwnLogin {
-    pub(crate) address: Address,
-    /// `None` if the program has logged out before a server has answered.
-    pub(crate) server: Option<NodeId>,
-    /// The hash of the user's name.
-    user: u64,
-    stage: LoginStage,
-    /// When the address has first connected, since the program has made its services.
-    began: Stamp,
-    /// When the program has dropped its last service at the address.
-    dropped: Option<Stamp>,
-    first: FirstStamps,
-    /// The latest logouts at the address and at the server.
-    logout_at_address: Stamp,
-    logout_at_server: Stamp,
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum LoginStage {
-    Connected,
-    /// Requests before `lost` may have been sent. Those before `waited` have waited for an outage.
-    Interrupted {
-        lost: Stamp,
-        waited: Stamp,
-    },
-    /// Requests from this stamp on belong to the next login.
-    Ended(Stamp),
-}
-
-/// The first stamps that may use a login, by how a request finds its server. Older requests are those of another user.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct FirstStamps {
-    /// For services and replicas. They use only the login of their own address, whichever the server has had before.
-    by_address: Stamp,
-    /// For references that name the server.
-    pub(crate) by_server: Stamp,
-    /// For entities. Their requests may have been meant for any server that this node has lost.
-    pub(crate) anywhere: Stamp,
 }
 
 /// A connection whose server has just named its user.
@@ -78,17 +35,6 @@ pub(super) struct NewConnection<'a> {
     pub(super) user: u64,
     /// When its dial has begun.
     pub(super) dialed: Stamp,
-}
-
-/// An address that may replace a login, because the program has dropped that login's services, and has made one here.
-#[derive(Clone, PartialEq)]
-pub(crate) struct Successor {
-    server: NodeId,
-    pub(crate) address: Address,
-    /// Requests from this stamp on must not use the former login.
-    pub(super) since: Stamp,
-    /// `true` if the program has used both addresses at the same time. The references of the former login then keep it.
-    pub(crate) is_rival: bool,
 }
 
 impl LoginTable {
@@ -124,7 +70,8 @@ impl LoginTable {
         let Some(position) = self.logins.iter().rposition(|login| login.address == *address) else { return false };
         let login = &self.logins[position];
         let is_next = |next: &OwnLogin| {
-            next.user != NO_USER && next.began > login.began && may_lead_to_same_login(address, &next.address)
+            let may_replace = login.has_logged_out() || may_lead_to_same_login(address, &next.address);
+            may_replace && next.user != NO_USER && next.began > login.began
         };
         matches!(login.stage, LoginStage::Ended(_))
             && login.dropped.is_some()
@@ -150,8 +97,14 @@ impl LoginTable {
         self.latest_of(server).map_or(0, |login| login.logout_at_server)
     }
 
-    pub(crate) fn successor_of(&self, server: NodeId) -> Option<Successor> {
-        self.successors.iter().find(|successor| successor.server == server).cloned()
+    /// Returns the addresses that may replace the login at a server, the newest first.
+    pub(crate) fn successors_of(&self, server: NodeId) -> Vec<Successor> {
+        let mut successors: Vec<_> =
+            self.successors.iter().filter(|successor| successor.server == server).cloned().collect();
+        sort_by_key(&mut successors, |successor| {
+            Reverse(self.services.get(&successor.address).and_then(|used| used.made))
+        });
+        successors
     }
 
     pub(super) fn begin_event(&mut self) {
@@ -198,7 +151,12 @@ impl LoginTable {
             used.dialed.get_or_insert(self.now);
             used.answer = answer.or(used.answer);
         }
-        self.find_successors();
+        if let Some(answer) = answer {
+            for login in &mut self.logins {
+                login.note_answer(address, answer);
+            }
+        }
+        self.find_successors(address);
     }
 
     /// Records a connection, and ends the logins of other users that it replaces. Returns their servers, if they are connected.
@@ -221,13 +179,16 @@ impl LoginTable {
         };
         let mut next = self.continued(address, Some(server), user);
         let used = self.services.get(address);
+        let is_new_user = user != NO_USER && (next.began == now || user_at_address != Some(user));
         let mut connected = Vec::new();
         for login in self.logins.iter_mut().filter(|login| login.is_other_than(user)) {
             let is_connected = login.stage == LoginStage::Connected;
-            let shares_server = login.server == Some(server);
+            // Behind a load balancer, the URL of the next user leads to another node.
+            let is_balanced = is_new_user && login.dropped.is_some() && login.address.server() == address.server();
+            let shares_server = login.server == Some(server) || is_balanced;
             let end = if shares_address(login) { login.end(now, dialed) } else { login.end_for(used, now) };
             if !shares_server && !shares_address(login) {
-                if !is_connected && user != NO_USER && user_at_server != Some(user) {
+                if !is_connected && is_new_user {
                     next.first.anywhere = next.first.anywhere.max(end);
                 }
                 continue;
@@ -281,9 +242,14 @@ impl LoginTable {
             login.logout_at_server = self.now;
             servers.extend(login.server);
         }
+        // The address does not replace another login until the program makes a new service with it.
+        self.refuse_requests_for(address);
+        if let Some(used) = self.services.get_mut(address) {
+            used.made = None;
+        }
         // Another address may have replaced this one at a server.
         servers.retain(|server| self.latest_of(*server).is_some_and(|login| login.address == *address));
-        self.find_successors();
+        self.find_successors(address);
         servers
     }
 
@@ -295,7 +261,7 @@ impl LoginTable {
             {
                 used.made = Some(self.now);
                 used.dialed = None;
-                self.find_successors();
+                self.find_successors(address);
             }
         }
     }
@@ -312,7 +278,17 @@ impl LoginTable {
     pub(crate) fn remove_reference(&mut self, addresses: &[Address]) {
         for address in addresses {
             if self.services.get_mut(address).is_some_and(|used| used.remove_reference(self.now)) {
+                self.refuse_requests_for(address);
                 self.set_dropped(address, Some(self.now));
+            }
+        }
+    }
+
+    /// Fails the requests that are held back for a successor that the program gives up. They must not use the former login.
+    fn refuse_requests_for(&mut self, address: &Address) {
+        for successor in self.successors.iter().filter(|successor| successor.address == *address) {
+            if let Some(login) = self.logins.iter_mut().rfind(|login| login.server == Some(successor.server)) {
+                login.refuse_before(self.now);
             }
         }
     }
@@ -321,16 +297,25 @@ impl LoginTable {
         for login in self.logins.iter_mut().filter(|login| login.address == *address) {
             login.dropped = dropped;
         }
-        self.find_successors();
+        self.find_successors(address);
     }
 
-    fn find_successors(&mut self) {
-        let mut successors = Vec::new();
+    /// Brings the successors up to date after an event at one address.
+    fn find_successors(&mut self, address: &Address) {
+        let mut successors = mem::take(&mut self.successors);
+        successors.retain(|successor| successor.address != *address);
         let mut servers = HashSet::new();
         for login in self.logins.iter().rev() {
-            if login.server.is_some_and(|server| servers.insert(server)) {
-                successors.extend(login.successor(&self.services));
+            let is_latest = login.server.is_some_and(|server| servers.insert(server));
+            if !is_latest {
+                continue;
             }
+            if login.address != *address {
+                successors.extend(self.services.get(address).and_then(|used| login.successor(address, used)));
+                continue;
+            }
+            successors.retain(|successor| Some(successor.server) != login.server);
+            successors.extend(self.services.iter().filter_map(|(address, used)| login.successor(address, used)));
         }
         self.successors = successors;
     }
@@ -358,6 +343,7 @@ impl LoginTable {
             stage: LoginStage::Connected,
             began: at_address.map(|login| login.began).filter(|began| Some(*began) > made).unwrap_or(self.now),
             dropped: dropped.or_else(|| at_address?.dropped),
+            elsewhere: at_server.map(|login| login.elsewhere.clone()).unwrap_or_default(),
             first,
             logout_at_address: self.logout_at(address),
             logout_at_server: at_server.map_or(0, |login| login.logout_at_server),
@@ -366,7 +352,9 @@ impl LoginTable {
 
     fn add(&mut self, mut next: OwnLogin) {
         next.first.anywhere = next.first.anywhere.max(next.first.by_server).max(next.first.by_address);
-        self.logins.retain(|login| login.address != next.address || login.server != next.server);
+        // `next` knows all that matters of the earlier logins at its server, unless their addresses are still in use.
+        let is_in_use = |address: &Address| *address != next.address && self.services.get(address).is_some();
+        self.logins.retain(|login| login.server != next.server || login.server.is_none() || is_in_use(&login.address));
         if self.logins.len() >= LOGINS_MAX
             && let Some(oldest) = self.logins.iter().position(|login| login.stage != LoginStage::Connected)
         {
@@ -374,75 +362,4 @@ impl LoginTable {
         }
         self.logins.push(next);
     }
-}
-
-impl OwnLogin {
-    /// Returns `true` if requests have had to wait for this login's connection since `stamp`.
-    pub(crate) fn has_had_outage_since(&self, stamp: Stamp) -> bool {
-        matches!(self.stage, LoginStage::Interrupted { lost, waited } if waited > lost && waited > stamp)
-    }
-
-    /// Returns `true` if this login's requests must not run as `user`. Those without a user belong to the next login.
-    fn is_other_than(&self, user: u64) -> bool {
-        self.user != NO_USER && self.user != user
-    }
-
-    /// Returns the first stamp that no longer belongs to this login, if a dial that has begun at `dialed` has found another user.
-    fn end(&self, now: Stamp, dialed: Stamp) -> Stamp {
-        match self.stage {
-            LoginStage::Connected => now,
-            LoginStage::Interrupted { lost, waited } => lost.max(waited.min(dialed)),
-            LoginStage::Ended(end) => end,
-        }
-    }
-
-    /// Returns the first stamp that no longer belongs to this login, if another user has logged in through an unrelated address.
-    fn end_for(&self, next: Option<&AddressUse>, now: Stamp) -> Stamp {
-        if let LoginStage::Ended(end) = self.stage {
-            return end;
-        }
-        // The requests that were held back for the next address are its own.
-        match (self.dropped, next) {
-            (Some(dropped), Some(next)) if !next.was_dialed_before(dropped) => {
-                next.made.map_or(now, |made| made.max(dropped))
-            }
-            _ => now,
-        }
-    }
-
-    /// Ends the login, so that the requests before `end` fail even if the same user comes back.
-    fn finish(&mut self, end: Stamp) {
-        self.stage = LoginStage::Ended(end);
-        self.first.by_address = self.first.by_address.max(end);
-        self.first.by_server = self.first.by_server.max(end);
-        self.first.anywhere = self.first.anywhere.max(end);
-    }
-
-    /// Returns the newest address that may replace this login.
-    fn successor(&self, services: &ServiceAddresses) -> Option<Successor> {
-        let server = self.server?;
-        let ended = if let LoginStage::Ended(end) = self.stage { Some(end) } else { None };
-        let given_up = ended.or(self.dropped)?;
-        if self.user == NO_USER && ended.is_none() {
-            return None;
-        }
-        let candidates = services.iter().filter(|(address, used)| match (used.made, used.answer) {
-            _ if **address == self.address => false,
-            (None, _) => false,
-            (Some(_), Some(answer)) => answer == server,
-            // A program that has had both from its start uses two servers.
-            (Some(made), None) => made > self.began.min(given_up) && may_lead_to_same_login(&self.address, address),
-        });
-        let (address, used) = candidates.max_by_key(|(address, used)| (used.made, address.as_str()))?;
-        let is_rival = ended.is_none() && used.was_dialed_before(given_up);
-        Some(Successor { server, address: address.clone(), since: given_up.max(used.made?), is_rival })
-    }
-}
-
-/// Returns `true` if an address that has not answered yet may log in at the server of `former`.
-///
-/// A closure may lead anywhere. The URLs of other servers are ruled out, so that their outages do not hold up a login.
-fn may_lead_to_same_login(former: &Address, address: &Address) -> bool {
-    let is_web = matches!(address.scheme(), "ws" | "wss");
-    address.is_of_closure() || (former.is_of_closure() && is_web) || former.server() == address.server()
 }
