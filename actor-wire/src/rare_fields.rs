@@ -39,7 +39,7 @@ impl RareFields {
 }
 
 /// A secret for the node of a called actor. Unlike metadata, it is not passed on to the calls that the method makes.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq)]
 pub struct Credential(Arc<String>);
 
 impl Credential {

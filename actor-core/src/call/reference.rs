@@ -104,8 +104,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// log, trace or stored post. Clones of the reference have it, and so does its conversion to a protocol. A copy in a
     /// message to another node does not.
     ///
-    /// - Calls within one node are not checked, and `stop` and links carry no credential.
-    /// - A node of version 0.1.5 or earlier does not show it to the hook when a subscription begins.
+    /// - Calls within one node are not checked, and `stop`, links and live values carry no credential.
     /// - A node of version 0.1.2 or earlier gets the calls without it.
     /// - It has to fit into 8 KiB together with the call's metadata. Otherwise the call fails with `Unencodable`.
     /// - It is readable on a connection without encryption, and on the nodes that relay a connection.

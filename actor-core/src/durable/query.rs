@@ -4,9 +4,9 @@ use std::{any::Any, fmt, future::poll_fn, marker::PhantomData, pin::Pin, time::D
 
 use super::exactly_once::copied;
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, Credential,
-    DecodeContext, DistributedActor, FailureOf, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target,
-    ThrownOf, ValueOf,
+    ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DecodeContext,
+    DistributedActor, FailureOf, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target, ThrownOf,
+    ValueOf,
     call::{CallStage, begun_already},
     call::{
         any_call::TypedCall,
@@ -177,12 +177,6 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
             || Signature::of(self.method(), method.types, &context).returns_stream
     }
 
-    /// Returns the credential of the reference.
-    #[doc(hidden)]
-    pub fn credential(&self) -> Option<Credential> {
-        self.target.credential().cloned()
-    }
-
     /// Returns the time that the caller has for the first result.
     pub fn timeout(&self) -> Duration {
         self.timeout
@@ -218,9 +212,7 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
     {
         let target = match place {
             Place::Here(entity) => entity.downcast().map(Target::resident),
-            Place::There(id) => {
-                Some(Target::remote(id.clone(), self.system().clone()).with_credential(self.credential()))
-            }
+            Place::There(id) => Some(Target::remote(id.clone(), self.system().clone())),
         };
         let wrong = || SystemError::WrongType {
             actor: self.actor().to_string().into(),

@@ -34,14 +34,8 @@ pub(crate) async fn subscribe(
     let (options, asker) = options.for_sharing(shared, LiveRequest::is_personal(endpoint.info))?;
     // Subscriptions with equal keys share their events: the same gateway, style, client and arguments.
     let form = format!("{:p} {} {asker}\n", Arc::as_ptr(shared), options.style.is_marked);
-    let request = LiveRequest {
-        entity,
-        method: endpoint.info,
-        key: [form.as_bytes(), &arguments].concat(),
-        user,
-        credential: None,
-        timeout,
-    };
+    let request =
+        LiveRequest { entity, method: endpoint.info, key: [form.as_bytes(), &arguments].concat(), user, timeout };
     let query = Arc::new(LiveQuery { shared: shared.clone(), endpoint: endpoint.clone(), arguments, options });
     let by_id = entities.by_id;
     let node = shared.node.clone();

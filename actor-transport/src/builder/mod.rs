@@ -408,7 +408,7 @@ impl NodeBuilder {
     /// also see calls that lead nowhere. A method that this program does not have has empty names.
     ///
     /// It also sees the node's operations in the table of `authorize`, such as `stop` and `export_entity`, and the methods
-    /// that peers post to or subscribe to as live values. These get no attached values, and only the last have a credential. So in a
+    /// that peers post to or subscribe to as live values. These have no credential, and get no attached values. So in a
     /// cluster, admit the members by their [`peer`](Admission::peer). Only `lookup` and `watch` pass unseen, so that a
     /// client can find the actor that it will call.
     ///

@@ -81,12 +81,6 @@ pub fn has_credential(chain: &[u8]) -> bool {
     split_credential(chain).0.is_some()
 }
 
-/// Returns the credential at the front of a chain.
-#[must_use]
-pub fn credential_of_chain(chain: &[u8]) -> Option<&str> {
-    str::from_utf8(split_credential(chain).0?).ok()
-}
-
 /// Returns a chain for a peer that expects no credential.
 #[inline]
 #[must_use]

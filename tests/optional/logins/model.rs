@@ -194,7 +194,7 @@ impl Client {
     }
 
     async fn subscribe(&mut self) {
-        if self.draw(2) == 0 {
+        if self.login == Login::Token || self.draw(2) == 0 {
             return;
         }
         let Ok(mut subscription) = self.account().reader().live().await else { return };

@@ -158,19 +158,3 @@ async fn the_user_of_a_connection_is_present_while_it_subscribes() {
         assert_eq!(here.present().await.unwrap(), [""; 0]);
     }
 }
-
-#[tokio::test(start_paused = true)]
-async fn the_subscriptions_of_two_tokens_have_their_own_users() {
-    let site = Site::start().await;
-    for login in ["guest", "trusted", "cleo"] {
-        let (client, _desk) = enter(&site, login).await;
-        let account: ActorRef<Account> = client.entity(login);
-        let mut subscriptions = Vec::new();
-        for user in ["anna", "ben"] {
-            let mut subscription = ActorRef::with_credential(&account, user).reader().live().await.unwrap();
-            assert_eq!(subscription.next().await, Some(Ok(user.into())));
-            subscriptions.push(subscription);
-        }
-        assert_eq!(account.present().await.unwrap(), ["anna", "ben"]);
-    }
-}

@@ -191,7 +191,7 @@ fn run(
     });
     let (method, types) = found.ok_or_else(|| SystemError::UnknownMethod { method: signature.name().into() })?;
     if let Some(link) = link {
-        link.may_use(method, None)?;
+        link.may_use(method)?;
     }
     let context = inner.decode_context();
     let names = NameTable::at_end_of(bytes);

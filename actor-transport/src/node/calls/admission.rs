@@ -176,13 +176,9 @@ pub(crate) fn renamed(refusal: SystemError, method: &MethodInfo, name: &str) -> 
     }
 }
 
-/// Checks a request that has no metadata.
-pub(crate) fn admit_request(
-    link: &PeerLink,
-    method: &MethodInfo,
-    credential: Option<&str>,
-) -> Result<Admitted, SystemError> {
-    ask(link, method, credential, link.caller())
+/// Checks a request that has neither a credential nor metadata.
+pub(crate) fn admit_request(link: &PeerLink, method: &MethodInfo) -> Result<Admitted, SystemError> {
+    ask(link, method, None, link.caller())
 }
 
 /// Calls the `admit` hook, if there is one. Returns its refusal as `Unauthorized`.

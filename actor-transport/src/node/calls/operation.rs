@@ -64,7 +64,7 @@ impl Permission {
     /// [`SystemError::Unauthorized`] if it has not, or if the hook panicked.
     pub(crate) fn check(&self, link: &PeerLink) -> Result<(), SystemError> {
         link.authorize(&self.info, self.is_public)?;
-        if self.is_public { Ok(()) } else { admit_request(link, &self.info, None).map(drop) }
+        if self.is_public { Ok(()) } else { admit_request(link, &self.info).map(drop) }
     }
 }
 
@@ -144,11 +144,9 @@ impl<A: Payload, R: Payload> Operation<A, R> {
         &'static self,
         serve: impl Fn(&Arc<PeerLink>, A, Responder<R>) + Send + Sync + 'static,
     ) -> Handler {
-        let serve = Box::new(move |link: &Arc<PeerLink>, body: &Bytes, _: Option<&str>, reply: NodeReply| {
-            match self.read(link, body) {
-                Ok(arguments) => serve(link, arguments, Responder(reply, PhantomData)),
-                Err(error) => reply.fail(error),
-            }
+        let serve = Box::new(move |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match self.read(link, body) {
+            Ok(arguments) => serve(link, arguments, Responder(reply, PhantomData)),
+            Err(error) => reply.fail(error),
         });
         Handler { name: self.name(), serve }
     }
@@ -230,9 +228,8 @@ impl<R: Payload> Future for Asking<R> {
 /// Serves one operation.
 pub(crate) struct Handler {
     pub(crate) name: &'static str,
-    /// Gets the arguments and the credential of a request.
     #[allow(clippy::type_complexity, reason = "an alias would be used once")]
-    pub(crate) serve: Box<dyn Fn(&Arc<PeerLink>, &Bytes, Option<&str>, NodeReply) + Send + Sync>,
+    pub(crate) serve: Box<dyn Fn(&Arc<PeerLink>, &Bytes, NodeReply) + Send + Sync>,
 }
 
 /// Answers one request. If it is dropped without an answer, the request fails.

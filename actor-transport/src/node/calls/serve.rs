@@ -8,7 +8,7 @@ use actor_core::{
 };
 use actor_wire::{
     IN_PAGE, Instant, Terminated,
-    compat::{Refusal, credential_of_chain, unknown_operation},
+    compat::{Refusal, unknown_operation},
     now, sort_by,
 };
 
@@ -155,8 +155,7 @@ impl ReaderTurn<'_> {
         if instance == NODE_INSTANCE
             && let Some(operation) = self.inner.extensions.operation(&reply.method().name)
         {
-            let credential = ancestry.as_ref().and_then(|ancestry| credential_of_chain(&ancestry.chain));
-            return (operation.serve)(self.link, &body, credential, reply);
+            return (operation.serve)(self.link, &body, reply);
         }
         let mut header = Header::begun(arrived, remaining);
         header.parent = self.link.caller().cloned();

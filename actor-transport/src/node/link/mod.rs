@@ -415,9 +415,9 @@ impl PeerLink {
     }
 
     /// Checks that the peer may use a method without calling it, by a post or a subscription.
-    pub(crate) fn may_use(&self, method: &MethodInfo, credential: Option<&str>) -> Result<Admitted, SystemError> {
+    pub(crate) fn may_use(&self, method: &MethodInfo) -> Result<Admitted, SystemError> {
         self.may_call(method)?;
-        admit_request(self, method, credential)
+        admit_request(self, method)
     }
 
     /// Calls the `authorize` hook. Without a hook, peers without a certificate on a transport that uses certificates

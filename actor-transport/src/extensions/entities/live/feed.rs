@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, Credential, MethodInfo, Outcome, Pauses, Place, SystemError};
+use actor_core::{ActorId, MethodInfo, Outcome, Pauses, Place, SystemError};
 use actor_entity::Progress;
 use futures_util::{
     StreamExt as _,
@@ -46,9 +46,9 @@ const USERS_TOGETHER: usize = 64;
 /// By default, nodes of version 0.1.2 and earlier end a stream that has stood still for this long.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(60 * 60);
 
-/// The feeds of a node, by their entities and credentials: each credential may have another user. A feed's task ends with its last receiver.
+/// The feeds of a node. A feed's task ends with its last receiver.
 #[derive(Default)]
-pub(crate) struct Feeds(WeakTable<(ActorId, Option<Credential>), Feed>);
+pub(crate) struct Feeds(WeakTable<ActorId, Feed>);
 
 impl Extension for Feeds {
     fn operations(&self) -> Vec<Handler> {
@@ -105,12 +105,7 @@ pub(super) struct Visit {
 
 impl Visit {
     /// Joins the entity's feed, and asks for a check. Starts the feed if there is none, or if its task has ended.
-    pub(super) async fn begin(
-        inner: &Arc<Inner>,
-        entity: ActorId,
-        method: &MethodInfo,
-        credential: Option<Credential>,
-    ) -> Result<Self, SystemError> {
+    pub(super) async fn begin(inner: &Arc<Inner>, entity: ActorId, method: &MethodInfo) -> Result<Self, SystemError> {
         let route = Entities::of(inner).known(&entity)?;
         let stamp = inner.own_logins.stamp();
         // The feed may still watch as the former user, and its queries have that user's values.
@@ -118,19 +113,12 @@ impl Visit {
         let logout = latest_logout(inner, &route);
         let mut task = None;
         let is_running = |feed: &Feed| feed.state.has_changed().is_ok() && feed.stamp >= logout;
-        let feed = Feeds::of(inner).0.get_usable_or_add((entity, credential.clone()), is_running, || {
+        let feed = Feeds::of(inner).0.get_usable_or_add(entity, is_running, || {
             let wishes = Sender::default();
             let (states, state) = channel(FeedState::default());
             let (shifted, shifts) = channel(FeedState::default());
-            task = Some(Watching {
-                inner: inner.clone(),
-                route,
-                credential,
-                stamp,
-                wishes: Sender::clone(&wishes),
-                states,
-                shifted,
-            });
+            task =
+                Some(Watching { inner: inner.clone(), route, stamp, wishes: Sender::clone(&wishes), states, shifted });
             Feed { stamp, wishes, state, shifts }
         });
         feed.wishes.send_if_modified(|wishes| wishes.methods.insert(method.hash()));
@@ -236,7 +224,6 @@ fn latest_logout(inner: &Inner, route: &Whereabouts) -> Stamp {
 struct Watching {
     inner: Arc<Inner>,
     route: Arc<Whereabouts>,
-    credential: Option<Credential>,
     stamp: Stamp,
     wishes: Sender<Wishes>,
     states: Sender<FeedState>,
@@ -261,7 +248,7 @@ impl Watching {
         let mut pauses = Pauses::OF_CALLS;
         loop {
             let stamp = self.inner.own_logins.stamp();
-            let error = match open(&self.inner, &self.route, self.credential.clone(), opening.clone()).await {
+            let error = match open(&self.inner, &self.route, opening.clone()).await {
                 Ok((place, notices)) => self.read(place, notices).await.err(),
                 // The subscriptions go on as the next user.
                 Err(_) if is_of_former_login(&self.inner, &*self.route, stamp) => None,

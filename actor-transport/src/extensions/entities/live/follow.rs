@@ -55,9 +55,7 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
             let inner = query.system().inner.clone();
             let entity = *query.actor();
             let method = query.method();
-            let credential = query.credential();
-            let is_named = user.is_some() || credential.is_some();
-            let visit = Visit::begin(&inner, entity, method, credential).await?;
+            let visit = Visit::begin(&inner, entity, method).await?;
             let time = query.timeout();
             let shifts = visit.feed.shifts.clone();
             let set_cursor = |query: &mut Query<M, A>, cursor: Cursor| {
@@ -72,7 +70,7 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
                 let feed = &reader.visit.feed;
                 // The user is present only once the method has accepted it.
                 let are_present = true;
-                let has_user = is_named || feed.may_name_user(&inner, method);
+                let has_user = user.is_some() || feed.may_name_user(&inner, method);
                 let seat = Audience::new(feed.clone(), are_present).join(user);
                 if has_user {
                     let check = feed.ask_check();

@@ -5,7 +5,7 @@
 
 use std::{any::Any, fmt, pin::pin, sync::Arc, time::Duration};
 
-use actor_core::{ActorId, BoxFuture, Credential, MethodInfo, Pauses, Place, SystemError};
+use actor_core::{ActorId, BoxFuture, MethodInfo, Pauses, Place, SystemError};
 use bytes::Bytes;
 use tokio::{
     sync::watch::{Receiver, Sender, channel, error::RecvError},
@@ -32,8 +32,6 @@ pub struct LiveRequest {
     pub key: Vec<u8>,
     /// Who is present through the subscription.
     pub user: Option<Arc<str>>,
-    /// The secret for the entity's node.
-    pub credential: Option<Credential>,
     /// The time for the first value.
     pub timeout: Duration,
 }
@@ -114,9 +112,8 @@ impl Node {
         request: LiveRequest,
         evaluate: Evaluate,
     ) -> Result<(Arc<LiveValue>, LiveSubscription), SystemError> {
-        let LiveRequest { entity, method, key, user, credential, timeout: time } = request;
-        let is_named = user.is_some() || credential.is_some();
-        let visit = Visit::begin(&self.inner, entity, method, credential).await?;
+        let LiveRequest { entity, method, key, user, timeout: time } = request;
+        let visit = Visit::begin(&self.inner, entity, method).await?;
         let key = (Arc::as_ptr(&visit.feed) as usize, method.hash(), key);
         let is_running =
             |query: &SharedQuery| query.latest.has_changed().is_ok() && !matches!(*query.latest.borrow(), Some(Err(_)));
@@ -141,7 +138,7 @@ impl Node {
         let checking = async {
             // An older value could admit a user whom the method refuses by now.
             status.wait_for(|status| status.checked >= visit.check).await?;
-            let has_user = is_named || visit.feed.may_name_user(&self.inner, method);
+            let has_user = user.is_some() || visit.feed.may_name_user(&self.inner, method);
             seat = Some(query.audience.join(user));
             if has_user && matches!(&*query.latest.borrow(), Some(Ok(value)) if !value.is_error) {
                 // The first value already shows its user as present.

@@ -104,7 +104,7 @@ fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     metadata.sort_unstable();
     arguments.check(method.name())?;
     let key = [format!("{metadata:?}\n").as_bytes(), &arguments.body.into_bytes()].concat();
-    Ok(LiveRequest { entity, method, key, user, credential: query.credential(), timeout: query.timeout() })
+    Ok(LiveRequest { entity, method, key, user, timeout: query.timeout() })
 }
 
 /// Encodes a result once, behind a byte that tells a value from an error. Each subscriber decodes its own copy.

@@ -3,8 +3,8 @@
 use std::{pin::pin, sync::Arc};
 
 use actor_core::{
-    ActorId, ActorSystem, AnyLocal, As, BoxFuture, Credential, InvocationDecoder, InvocationEncoder, NodeId, Place,
-    RemoteCall, ResultHandler, SystemError,
+    ActorId, ActorSystem, AnyLocal, As, BoxFuture, InvocationDecoder, InvocationEncoder, NodeId, Place, RemoteCall,
+    ResultHandler, SystemError,
 };
 use actor_entity::{EntityId, Progress, Watch};
 use actor_wire::compat::is_unknown_operation;
@@ -92,12 +92,9 @@ pub(super) type Opening = Arc<dyn Fn() -> (Vec<u64>, Streaming<Update>) + Send +
 pub(super) async fn open(
     inner: &Arc<Inner>,
     route: &Arc<Whereabouts>,
-    credential: Option<Credential>,
     opening: Opening,
 ) -> Result<(Place<Node>, Streaming<Notice>), SystemError> {
-    let mut header = RemoteCall::new(inner.settings.call_timeout).into_header();
-    header.with_rare(|rare| rare.credential = credential);
-    let call = RemoteCall::of(header, None);
+    let call = RemoteCall::new(inner.settings.call_timeout);
     let id = route.id.clone();
     let timeout = call.timeout;
     let open = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
@@ -148,15 +145,11 @@ async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
 
 /// Returns the handlers of both operations. They differ only in whether the notices list the readers.
 pub(crate) fn handlers() -> Vec<Handler> {
-    let whole = |link: &Arc<PeerLink>, body: &Bytes, credential: Option<&str>, reply: NodeReply| match serve(
-        link, body, credential,
-    ) {
+    let whole = |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match serve(link, body) {
         Ok(answer) => reply.on_return(&answer),
         Err(error) => reply.fail(error),
     };
-    let short = |link: &Arc<PeerLink>, body: &Bytes, credential: Option<&str>, reply: NodeReply| match serve(
-        link, body, credential,
-    ) {
+    let short = |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match serve(link, body) {
         Ok((number, notices)) => {
             let notices = Streaming::endless(notices.map_ok(|notice| (notice.progress, notice.checked)));
             reply.on_return::<Opened<ShortNotice>>(&(number, notices));
@@ -170,7 +163,7 @@ pub(crate) fn handlers() -> Vec<Handler> {
 }
 
 /// Begins a peer's watch of an entity of this node, if the peer may call one of the methods that it names.
-fn serve(link: &Arc<PeerLink>, body: &Bytes, credential: Option<&str>) -> Result<Opened, SystemError> {
+fn serve(link: &Arc<PeerLink>, body: &Bytes) -> Result<Opened, SystemError> {
     let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone(), None);
     let Request { kind, key, methods, updates } =
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
@@ -178,7 +171,7 @@ fn serve(link: &Arc<PeerLink>, body: &Bytes, credential: Option<&str>) -> Result
     Entities::of(&link.inner).check_access(link, id.kind())?;
     let (entity, watch) = watch(&link.inner, &id)?;
     let name = || format!("a live method of {id}");
-    let may_use = |method| link.may_use(method, credential).map_err(|refusal| renamed(refusal, method, &name()));
+    let may_use = |method| link.may_use(method).map_err(|refusal| renamed(refusal, method, &name()));
     let mut known = methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash));
     let Some(first) = known.next() else {
         may_use(&UNKNOWN_METHOD)?;
