@@ -49,6 +49,7 @@ async fn a_new_dial_that_is_refused_does_not_fall_back_to_the_former_user() {
     let plain = annas.plain().await.unwrap();
     drop(annas);
     site.state().cookie = None;
+    let _unused = BY_DIAL(&site, &client, "admin");
     let _refused = BY_DIAL(&site, &client, "");
     assert!(is_unauthorized(&user_at(&plain).await));
     assert!(is_unauthorized(&client.entity::<Account>("a").reader().await));
@@ -203,7 +204,6 @@ async fn the_messages_for_a_new_dial_never_use_the_former_login_whatever_the_pro
         let (site, client, annas) = logged_in(BY_DIAL, "anna").await;
         let plain = annas.plain().await.unwrap();
         drop(annas);
-        site.state().is_offline[1] = true;
         let mut services = vec![BY_DIAL(&site, &client, "ben")];
         plain.work("ben".into(), 0).send().unwrap();
         client.entity::<Account>("a").work("ben".into(), 0).send().unwrap();
@@ -244,4 +244,35 @@ async fn another_name_at_a_lost_server_does_not_fail_the_calls_that_wait_for_a_r
         site.state().is_offline[0] = false;
     };
     assert_eq!(tokio::join!(account.work("anna".into(), 0).exactly_once(), come_back).0, Ok("anna".into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_user_who_has_logged_out_and_dropped_its_services_is_not_logged_in_again() {
+    for enter in [BY_DIAL, BY_URL] {
+        let (site, client, annas) = logged_in(BY_URL, "anna").await;
+        client.log_out("site://0:80/anna").await;
+        drop(annas);
+        site.state().cookie = None;
+        assert!(is_unauthorized(&user_at(&enter(&site, &client, "")).await));
+        assert_eq!(outcome(client.entity::<Account>("a").reader().await), Outcome::NotExecuted);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_logout_makes_way_for_the_user_who_was_refused_because_of_it() {
+    let (site, client, _annas) = logged_in(BY_URL, "anna").await;
+    let bens = BY_URL(&site, &client, "ben");
+    assert!(is_unauthorized(&user_at(&bens).await));
+    client.log_out("site://0:80/anna").await;
+    assert_eq!(client.entity::<Account>("a").reader().await, Ok("ben".into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_service_that_never_connects_leaves_earlier_requests_alone() {
+    let (site, client, annas) = logged_in(BY_URL, "anna").await;
+    drop(annas);
+    client.entity::<Account>("a").work("anna".into(), 0).send().unwrap();
+    drop(BY_DIAL(&site, &client, "ben"));
+    sleep(1000 * MS).await;
+    assert_eq!(site.take_runs(), [("anna".into(), "anna".into())]);
 }

@@ -158,7 +158,7 @@ impl Node {
             // The next link may have another login. The closed one refuses the attempt, and its sender looks again.
             (None, Some(closed)) if closed.peer() == node => return Ok(closed.clone()),
             // A request from before a logout must not dial.
-            (Some(stamp), _) if stamp < self.inner.own_logins.read(|table| table.first_of(node).by_server) => {
+            (Some(stamp), _) if self.inner.own_logins.read(|table| table.refuses(node, stamp)) => {
                 return Err(login_ended());
             }
             _ => {}

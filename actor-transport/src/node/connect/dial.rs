@@ -118,7 +118,7 @@ async fn try_addresses(link: &Arc<PeerLink>) {
     for address in addresses {
         if inner.own_logins.read(|table| table.is_retired(&address)) {
             tried.push(address.to_string());
-            last = "its login has ended, and the program has changed to another one".into();
+            last = "its login has ended, and its services are dropped".into();
             continue;
         }
         let until = later(now(), inner.limits.handshake_time_max);
@@ -302,7 +302,8 @@ impl Connected {
     /// Keeps later dials for the same peer from logging in as another user, by another closure or another URL.
     pub(super) fn forget_other_logins(&self, inner: &Inner, address: &Address) {
         let node = self.agreed.peer().node;
-        if matches!(self.terms.side, Side::User(_)) {
+        // A connection without a user may have values that stand for one.
+        if matches!(self.terms.side, Side::User(_)) || inner.own_logins.read(|table| table.logout_of(node)) > 0 {
             inner.peers.retain_addresses(node, |known| known == address);
         } else if self.terms.made_by == MadeBy::Closure {
             inner.peers.retain_addresses(node, |known| known == address || !known.is_of_closure());

@@ -21,7 +21,10 @@ impl Node {
     /// - Calls and messages that were not sent fail with `Unauthorized`. A call that may have run has the outcome `Unknown`. So await
     ///   your last call first. A call that was not polled yet is not pending, and belongs to the next login.
     /// - Streams and live values end with an error, and the monitors of actors and services report `NodeLost`.
-    /// - The server forgets the references and callbacks of a guest. References to services and entities stay valid.
+    /// - The server forgets the references and callbacks of a guest. References to services stay valid. So do those to entities, unless
+    ///   you have dropped all services of the address.
+    /// - The server's calls to this node are cancelled. So a callback that logs out has to do that in a task of its own.
+    /// - A connection stands for its server, and so also for a later connection that you have given to the node.
     ///
     /// Returns when the connection is closed. The server may not have noticed that yet, and the user's session there goes on. An
     /// address that is invalid, or that the node does not use, ends no login and is reported in the log.
@@ -192,7 +195,7 @@ impl PeerLink {
     #[cold]
     fn check_earlier(&self, stamp: Stamp) -> Result<(), SystemError> {
         let is_over = self.inner.own_logins.read(|table| {
-            let is_over = stamp < table.first_of(self.peer()).by_server;
+            let is_over = table.refuses(self.peer(), stamp);
             // Under the table's lock, so that `note_login` finds each request that has passed before it.
             if !is_over {
                 self.oldest_stamp.fetch_min(stamp, Ordering::Relaxed);

@@ -3,9 +3,14 @@
 //! The node cannot see when a cookie changes. So a request that is made without a connection belongs to the former user as soon as
 //! it has to wait for an outage. If its own dial succeeds, it belongs to the user whom that logs in.
 
+use std::ops::Range;
+
 use actor_core::NodeId;
 
-use super::{NO_USER, Stamp, service_addresses::AddressUse};
+use super::{
+    NO_USER, Stamp,
+    service_addresses::{AddressUse, ServiceAddresses},
+};
 use crate::Address;
 
 /// Maximum number of addresses of other servers that a login remembers. The oldest one makes way.
@@ -26,6 +31,8 @@ pub(crate) struct OwnLogin {
     /// Addresses that have led to other servers while this one was connected. They do not hold this login up again.
     pub(super) elsewhere: Vec<Address>,
     pub(super) first: FirstStamps,
+    /// The requests that were made for a successor which never logged in.
+    pub(super) orphans: Range<Stamp>,
     /// The latest logouts at the address and at the server.
     pub(super) logout_at_address: Stamp,
     pub(super) logout_at_server: Stamp,
@@ -41,6 +48,8 @@ pub(super) enum LoginStage {
     },
     /// Requests from this stamp on belong to the next login.
     Ended(Stamp),
+    /// Like `Ended`, because the program has logged out.
+    LoggedOut(Stamp),
 }
 
 /// The first stamps that may use a login, by how a request finds its server. Older requests are those of another user.
@@ -81,13 +90,13 @@ impl OwnLogin {
         match self.stage {
             LoginStage::Connected => now,
             LoginStage::Interrupted { lost, waited } => lost.max(waited.min(dialed)),
-            LoginStage::Ended(end) => end,
+            LoginStage::Ended(end) | LoginStage::LoggedOut(end) => end,
         }
     }
 
     /// Returns the first stamp that no longer belongs to this login, if another user has logged in through an unrelated address.
     pub(super) fn end_for(&self, next: Option<&AddressUse>, now: Stamp) -> Stamp {
-        if let LoginStage::Ended(end) = self.stage {
+        if let LoginStage::Ended(end) | LoginStage::LoggedOut(end) = self.stage {
             return end;
         }
         // The requests that were held back for the next address are its own.
@@ -101,12 +110,23 @@ impl OwnLogin {
 
     /// Ends the login, so that the requests before `end` fail even if the same user comes back.
     pub(super) fn finish(&mut self, end: Stamp) {
-        self.stage = LoginStage::Ended(end);
+        if !self.has_logged_out() {
+            self.stage = LoginStage::Ended(end);
+        }
         self.refuse_before(end);
     }
 
+    pub(super) fn log_out(&mut self, now: Stamp) {
+        if !self.has_logged_out() {
+            self.stage = LoginStage::LoggedOut(now);
+        }
+        self.refuse_before(now);
+        self.logout_at_address = now;
+        self.logout_at_server = now;
+    }
+
     /// Fails the requests before `stamp` that were not sent yet.
-    pub(super) fn refuse_before(&mut self, stamp: Stamp) {
+    fn refuse_before(&mut self, stamp: Stamp) {
         self.first.by_address = self.first.by_address.max(stamp);
         self.first.by_server = self.first.by_server.max(stamp);
         self.first.anywhere = self.first.anywhere.max(stamp);
@@ -124,18 +144,21 @@ impl OwnLogin {
     }
 
     pub(super) fn has_logged_out(&self) -> bool {
-        self.stage == LoginStage::Ended(self.logout_at_address)
+        matches!(self.stage, LoginStage::LoggedOut(_))
     }
 
     /// Returns the address as a successor, if it may replace this login.
-    pub(super) fn successor(&self, address: &Address, used: &AddressUse) -> Option<Successor> {
+    pub(super) fn successor(&self, address: &Address, services: &ServiceAddresses) -> Option<Successor> {
+        let used = services.get(address)?;
         let server = self.server?;
         let made = used.made?;
         if *address == self.address || (self.user == NO_USER && !self.has_logged_out()) {
             return None;
         }
+        let is_held = services.get(&self.address).is_some_and(|own| own.dropped.is_none());
         let given_up = match (self.stage, self.dropped) {
-            (LoginStage::Ended(end), _) if end < made => end,
+            (LoginStage::Ended(end) | LoginStage::LoggedOut(end), _) if end < made => end,
+            (LoginStage::LoggedOut(end), _) if !is_held || used.answer == Some(server) => end,
             (_, dropped) => dropped?,
         };
         // A program that has had both addresses from its start uses two servers.

@@ -71,8 +71,8 @@ impl ServiceAddresses {
         self.uses.get_mut(address)
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&Address, &AddressUse)> {
-        self.uses.iter()
+    pub(super) fn addresses(&self) -> impl Iterator<Item = &Address> {
+        self.uses.keys()
     }
 
     pub(super) fn forget_answers_except(&mut self, server: NodeId) {

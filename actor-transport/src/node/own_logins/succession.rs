@@ -134,18 +134,15 @@ impl Inner {
         succession
     }
 
-    /// Dials each successor of a login once, until one has replaced it. Returns the last error.
+    /// Dials the successors of a login, until one has replaced it. An older one must not stand in for a newer one that fails.
     async fn dial_successors(self: &Arc<Self>, server: NodeId) -> Result<(), SystemError> {
         let mut dialed = Vec::new();
-        let mut result = Ok(());
         while let Some(successor) = self.successors_of(server).into_iter().find(|next| !dialed.contains(next)) {
-            match self.link_at_shared_pace(&Endpoint::any(&successor.address)).await {
-                // The address may have had a connection already.
-                Ok(link) => self.note_answer(&successor.address, link.peer()),
-                Err(error) => result = Err(error),
-            }
+            let link = self.link_at_shared_pace(&Endpoint::any(&successor.address)).await?;
+            // The address may have had a connection already.
+            self.note_answer(&successor.address, link.peer());
             dialed.push(successor);
         }
-        result
+        Ok(())
     }
 }

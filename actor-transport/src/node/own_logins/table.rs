@@ -63,19 +63,21 @@ impl LoginTable {
         self.latest_of(server).is_some_and(|login| login.user != NO_USER)
     }
 
-    /// Returns `true` if the login at an address has ended, its services are dropped, and another address has taken its place.
+    /// Returns `true` if the services at an address are dropped, and its user has logged out or was replaced.
     ///
     /// A server that was restarted still has the address under its former id. A dial for that would log the former user in.
     pub(crate) fn is_retired(&self, address: &Address) -> bool {
         let Some(position) = self.logins.iter().rposition(|login| login.address == *address) else { return false };
         let login = &self.logins[position];
         let is_next = |next: &OwnLogin| {
-            let may_replace = login.has_logged_out() || may_lead_to_same_login(address, &next.address);
-            may_replace && next.user != NO_USER && next.began > login.began
+            next.user != NO_USER && next.began > login.began && may_lead_to_same_login(address, &next.address)
         };
-        matches!(login.stage, LoginStage::Ended(_))
-            && login.dropped.is_some()
-            && self.logins[position + 1..].iter().any(is_next)
+        match login.stage {
+            _ if login.dropped.is_none() => false,
+            LoginStage::LoggedOut(_) => true,
+            LoginStage::Ended(_) => self.logins[position + 1..].iter().any(is_next),
+            _ => false,
+        }
     }
 
     /// Returns the first stamp of the requests that a role with these addresses may still send.
@@ -88,11 +90,15 @@ impl LoginTable {
         self.latest_of(server).map(|login| login.first).unwrap_or_default()
     }
 
+    /// Returns `true` if a request for a server is not of the present login there.
+    pub(crate) fn refuses(&self, server: NodeId, stamp: Stamp) -> bool {
+        self.latest_of(server).is_some_and(|login| stamp < login.first.by_server || login.orphans.contains(&stamp))
+    }
+
     pub(crate) fn logout_at(&self, address: &Address) -> Stamp {
         self.latest_at(address).map_or(0, |login| login.logout_at_address)
     }
 
-    #[allow(dead_code, reason = "only extensions need it, and a build may have none that does")]
     pub(crate) fn logout_of(&self, server: NodeId) -> Stamp {
         self.latest_of(server).map_or(0, |login| login.logout_at_server)
     }
@@ -226,7 +232,7 @@ impl LoginTable {
     /// Ends the logins at an address, and returns their servers. `peers` have the address, and need not have named a user.
     pub(super) fn log_out(&mut self, address: &Address, peers: &[NodeId]) -> Vec<NodeId> {
         for peer in peers {
-            if self.latest_of(*peer).is_none_or(|login| login.user == NO_USER) {
+            if self.latest_of(*peer).is_none_or(|login| login.user == NO_USER && login.address != *address) {
                 let login = self.continued(address, Some(*peer), NO_USER);
                 self.add(login);
             }
@@ -237,14 +243,18 @@ impl LoginTable {
         }
         let mut servers = Vec::new();
         for login in self.logins.iter_mut().filter(|login| login.address == *address) {
-            login.finish(self.now);
-            login.logout_at_address = self.now;
-            login.logout_at_server = self.now;
+            login.log_out(self.now);
+            // The table may not have seen the drop, because a connection without a user is listed only now.
+            if address.is_of_closure() && self.services.get(address).is_none() {
+                login.dropped.get_or_insert(self.now);
+            }
             servers.extend(login.server);
         }
-        // The address does not replace another login until the program makes a new service with it.
         self.refuse_requests_for(address);
-        if let Some(used) = self.services.get_mut(address) {
+        // A former login does not replace another one until the program makes a new service for it.
+        if let Some(used) = self.services.get_mut(address)
+            && !servers.is_empty()
+        {
             used.made = None;
         }
         // Another address may have replaced this one at a server.
@@ -288,7 +298,9 @@ impl LoginTable {
     fn refuse_requests_for(&mut self, address: &Address) {
         for successor in self.successors.iter().filter(|successor| successor.address == *address) {
             if let Some(login) = self.logins.iter_mut().rfind(|login| login.server == Some(successor.server)) {
-                login.refuse_before(self.now);
+                let since =
+                    if login.orphans.is_empty() { successor.since } else { login.orphans.start.min(successor.since) };
+                login.orphans = since..self.now;
             }
         }
     }
@@ -311,11 +323,11 @@ impl LoginTable {
                 continue;
             }
             if login.address != *address {
-                successors.extend(self.services.get(address).and_then(|used| login.successor(address, used)));
+                successors.extend(login.successor(address, &self.services));
                 continue;
             }
             successors.retain(|successor| Some(successor.server) != login.server);
-            successors.extend(self.services.iter().filter_map(|(address, used)| login.successor(address, used)));
+            successors.extend(self.services.addresses().filter_map(|address| login.successor(address, &self.services)));
         }
         self.successors = successors;
     }
@@ -345,6 +357,7 @@ impl LoginTable {
             dropped: dropped.or_else(|| at_address?.dropped),
             elsewhere: at_server.map(|login| login.elsewhere.clone()).unwrap_or_default(),
             first,
+            orphans: at_server.or(at_address).map(|login| login.orphans.clone()).unwrap_or_default(),
             logout_at_address: self.logout_at(address),
             logout_at_server: at_server.map_or(0, |login| login.logout_at_server),
         }
