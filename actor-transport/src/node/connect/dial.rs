@@ -315,7 +315,7 @@ impl Connected {
         if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
             // A logout on another thread may not have found the link yet.
             if link.dialed.get().is_some_and(|(address, stamp)| link.inner.has_logged_out(address, *stamp)) {
-                return link.hang_up_with(Goodbye::LoggedOut);
+                return link.hang_up_with(Goodbye::logout());
             }
             link.set_sender(self.sender, self.carries.bulk_streams);
             reader::start(link, self.receiver, self.rest, self.carries);
@@ -441,7 +441,7 @@ impl Inner {
         mut attempt: Result<Connected, Failure>,
     ) -> Result<Connected, Failure> {
         if self.has_logged_out(address, dialed) {
-            return Err(Failure::Denied(Goodbye::LoggedOut.to_string()));
+            return Err(Failure::Denied("the user has logged out".into()));
         }
         self.connector.known_at.set_denied(address, matches!(attempt, Err(Failure::Denied(_))));
         match &mut attempt {
@@ -538,7 +538,7 @@ pub(super) async fn greet_over(
     let server = connected.agreed.peer().node;
     let address = address_of_session(server)?;
     if inner.has_logged_out(&address, dialed) {
-        return Err(unauthorized(&remote, Goodbye::LoggedOut.to_string()));
+        return Err(unauthorized(&remote, "the user has logged out".into()));
     }
     inner.note_outage_of(server);
     connected.note_login(&inner, &address, dialed);

@@ -104,7 +104,7 @@ impl Inner {
         }
         logins.ended.notify_waiters();
         for former in replaced.into_iter().filter_map(|former| self.peers.attached(former)) {
-            former.hang_up_with(Goodbye::LoggedOut);
+            former.hang_up_with(Goodbye::logout());
         }
         self.fail_waiting_link(server);
     }
@@ -118,7 +118,7 @@ impl Inner {
         // as the next user. They close last, so that no request that loses its link dials again.
         let mut connections: Vec<_> = addresses.iter().flat_map(|address| self.connections_at(address)).collect();
         for link in &connections {
-            link.with(|session| session.goodbye(Goodbye::LoggedOut));
+            link.with(|session| session.goodbye(Goodbye::logout()));
         }
         let servers = self.end_logins(&addresses);
         for server in &servers {
@@ -128,7 +128,7 @@ impl Inner {
             connections.extend(self.peers.attached(*server));
         }
         for link in &connections {
-            link.hang_up_with(Goodbye::LoggedOut);
+            link.hang_up_with(Goodbye::logout());
         }
         for server in servers {
             self.lent.forget(server);
