@@ -17,8 +17,9 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::{
     announced::retain_meaningful,
-    dial::{not_connected, receive, send, unauthorized},
     entrance::{ConnectionSlot, Entrance},
+    failure::{not_connected, unauthorized},
+    handshake::{receive, send},
     identity::check,
     login::{PendingUser, log_in},
     refused::RefusedReason,

@@ -14,7 +14,9 @@ use tokio::sync::oneshot;
 use super::{
     backoff,
     closure::Closure,
-    dial::{Connected, Failure, NO_NODE, connect, not_connected, unauthorized},
+    dial::connect,
+    failure::{Failure, not_connected, unauthorized},
+    handshake::{Connected, NO_NODE},
     known_addresses::{Endpoint, FailedDial},
     terms::Side,
 };

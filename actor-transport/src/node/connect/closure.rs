@@ -17,7 +17,7 @@ use actor_core::{BoxFuture, NodeId, SystemError};
 use actor_wire::{Instant, later, lock, now, runtime::sleep};
 
 use super::{
-    dial::{Failure, is_refused_login},
+    failure::{Failure, is_refused_login},
     terms::Terms,
 };
 use crate::{

@@ -1,9 +1,6 @@
-//! Connects to a known node, and performs the handshake of each connection that this node makes.
+//! Connects to a node: tries its addresses, and the IP addresses of each.
 
 use std::{
-    collections::VecDeque,
-    future::poll_fn,
-    io,
     pin::pin,
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -11,41 +8,35 @@ use std::{
 
 use actor_core::{BoxFuture, NodeId, Pauses, SystemError, later};
 use actor_wire::{
-    IN_PAGE, now, now_or_never,
+    IN_PAGE, now,
     runtime::{timeout, timeout_at},
     sort_by_key,
 };
-use bytes::BytesMut;
 
 use super::{
-    announced::retain_meaningful,
-    crossing::OpenHello,
+    failure::{Failure, not_connected, unauthorized},
     given::address_of_session,
-    identity::{check, is_id_for},
+    handshake::{Connected, NO_NODE, shake_hands},
+    identity::is_id_for,
     known_addresses::Endpoint,
-    peers::{DialStage, Ownership},
-    refused::RefusedReason,
-    terms::{MadeBy, Side, Terms},
-    tokens::OwnToken,
+    known_nodes::DialStage,
+    peers::Ownership,
+    terms::{Side, Terms},
 };
 use crate::{
-    Address, Proof,
+    Address,
     node::{
         Inner, PeerLink,
         link::{
             guard::{LinkGuard, LinkTask},
-            reader, writer,
+            writer,
         },
-        own_logins::{NO_USER, Stamp},
+        own_logins::Stamp,
         runtimes::before,
     },
-    protocol::{
-        Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
-        feature,
-    },
+    protocol::Reject,
     transport::{
-        Connection, DialTarget, Receiver, Sender, TransportError,
-        connection::Carries,
+        Connection, DialTarget,
         names::covers_host,
         sockets::{HEAD_START, IsExpected, first_success},
     },
@@ -55,8 +46,6 @@ use crate::{
 const DUPLICATE_WAIT: Duration = Duration::from_secs(1);
 /// How long calls wait for a peer that was gone at the last attempt, if refusals are slow.
 const RETURN_WAIT: Duration = Duration::from_millis(100);
-/// The id that a dialer expects in order to learn which node is at an address. No node has it.
-pub(super) const NO_NODE: NodeId = NodeId::from_bits(0);
 /// How often in a row the same other node has to answer before it counts as a replacement: at an address that the
 /// expected node has announced, and at any other. A load balancer would have chosen differently by then.
 ///
@@ -65,8 +54,6 @@ const ANSWERS_AT_OWN_ADDRESS: usize = 2;
 const ANSWERS_AT_ANY_ADDRESS: usize = if IN_PAGE { ANSWERS_AT_OWN_ADDRESS } else { 8 };
 /// Maximum number of connections through a load balancer in one dial.
 const BALANCED_ATTEMPTS_MAX: usize = 64;
-/// Maximum number of reads that are dropped before a hello. The next attempt drops more.
-const LEFTOVER_READS_MAX: usize = 128;
 
 /// Dials the peer of a link without a connection, after the pause that follows a failure. If the last dial took long to
 /// be refused, as on Windows, calls wait only for `RETURN_WAIT`, and then fail with that dial's error.
@@ -246,16 +233,6 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
     }
 }
 
-/// Returns the error for calls that wait for a connection that could not be made.
-pub(super) fn not_connected(tried: &str, why: String) -> SystemError {
-    SystemError::Connect { address: tried.into(), why: why.into() }
-}
-
-/// Returns the error for calls that wait for a connection, if one node did not accept the other's identity.
-pub(super) fn unauthorized(tried: &str, why: String) -> SystemError {
-    SystemError::Unauthorized { why: format!("{tried}: {why}").into() }
-}
-
 /// Returns half of the exponential pause plus a random part of up to the same length, so that many nodes do not
 /// reconnect at once.
 fn backoff(inner: &Inner, failures: u32) -> Duration {
@@ -264,144 +241,6 @@ fn backoff(inner: &Inner, failures: u32) -> Duration {
     // Derived from the node's random id, so that a simulated run can be repeated.
     let jitter = inner.id.to_bits().wrapping_mul(u128::from(failures) * 2 + 1) >> 64 & 0x3ff;
     pause / 2 + pause.mul_f64(jitter as f64 / 2048.0)
-}
-
-/// A connection whose handshake has succeeded.
-pub(crate) struct Connected {
-    pub(crate) agreed: Agreed,
-    proof: Proof,
-    remote: String,
-    carries: Carries,
-    receiver: Box<dyn Receiver>,
-    sender: Box<dyn Sender>,
-    rest: BytesMut,
-    terms: Terms,
-    token: OwnToken,
-    /// Kept until the link has the connection.
-    open_hello: Option<OpenHello>,
-}
-
-impl Connected {
-    /// Returns the peer's hello, without the addresses that are of no use here.
-    fn hello(&self) -> PeerHello {
-        let mut hello = self.agreed.peer().clone();
-        retain_meaningful(&mut hello.addresses, &self.remote, &self.proof);
-        // Dialing one of these addresses would bypass the closure's proxy or login.
-        if self.terms.made_by == MadeBy::Closure {
-            hello.addresses.clear();
-        }
-        hello
-    }
-
-    /// Records the user that the peer has named.
-    fn note_login(&self, inner: &Inner, address: &Address, dialed: Stamp) {
-        let server = self.agreed.peer();
-        inner.note_login(address, server.node, server.connection.user.unwrap_or(NO_USER), dialed);
-    }
-
-    /// Keeps later dials for the same peer from logging in as another user, by another closure or another URL.
-    pub(super) fn forget_other_logins(&self, inner: &Inner, address: &Address) {
-        let node = self.agreed.peer().node;
-        // A connection without a user may have values that stand for one.
-        if matches!(self.terms.side, Side::User(_)) || inner.own_logins.read(|table| table.logout_of(node)) > 0 {
-            inner.peers.retain_addresses(node, |known| known == address);
-        } else if self.terms.made_by == MadeBy::Closure {
-            inner.peers.retain_addresses(node, |known| known == address || !known.is_of_closure());
-        }
-    }
-
-    /// Begins the session on this connection, unless the link has got another connection in the meantime.
-    pub(crate) fn begin(self, link: &Arc<PeerLink>) {
-        if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
-            // A logout on another thread may not have found the link yet.
-            if link.dialed.get().is_some_and(|(address, stamp)| link.inner.has_logged_out(address, *stamp)) {
-                return link.hang_up_with(Goodbye::logout());
-            }
-            link.set_sender(self.sender, self.carries.bulk_streams);
-            reader::start(link, self.receiver, self.rest, self.carries);
-        }
-    }
-}
-
-/// The reason why a connection could not be made.
-pub(crate) enum Failure {
-    /// Another node answers at the address.
-    Replaced(NodeId),
-    /// There is already a connection, or one is being made, or the node has dialed itself.
-    Duplicate,
-    /// One side does not accept the other's identity.
-    Refused(String),
-    /// The login was refused. To dial again is useless until the user has logged in.
-    Denied(String),
-    /// The address has no listener.
-    Gone(String),
-    /// The transport cannot use the address.
-    Address(String),
-    Other(String),
-}
-
-impl Failure {
-    /// Returns the error for a node that could not be reached at this address.
-    pub(super) fn at(self, address: &str) -> SystemError {
-        match self {
-            Self::Replaced(node) => not_connected(address, format!("node {node} answers there")),
-            Self::Duplicate => not_connected(address, Reject::Duplicate.to_string()),
-            Self::Refused(why) | Self::Denied(why) => unauthorized(address, why),
-            Self::Address(why) => SystemError::BadAddress { address: address.into(), why: why.into() },
-            Self::Gone(why) | Self::Other(why) => not_connected(address, why),
-        }
-    }
-}
-
-impl From<TransportError> for Failure {
-    fn from(error: TransportError) -> Self {
-        match error {
-            TransportError::Refused(_) | TransportError::RefusedByPeer(_) => Self::Refused(error.to_string()),
-            TransportError::Address { why, .. } => Self::Address(why),
-            // A socket in the file system is removed with its listener.
-            TransportError::Io(error)
-                if matches!(error.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound) =>
-            {
-                Self::Gone(error.to_string())
-            }
-            TransportError::Io(error) if is_refused_login(&error) => Self::Denied(error.to_string()),
-            error => Self::Other(error.to_string()),
-        }
-    }
-}
-
-/// Returns `true` if a server has refused a login. Errors of the operating system do not count: they may be temporary,
-/// as when the mode of a socket is not set yet.
-pub(super) fn is_refused_login(error: &io::Error) -> bool {
-    error.kind() == io::ErrorKind::PermissionDenied && error.raw_os_error().is_none()
-}
-
-impl From<SystemError> for Failure {
-    fn from(error: SystemError) -> Self {
-        match error {
-            SystemError::Unauthorized { why } => Self::Refused(why.into()),
-            SystemError::Connect { address, why } if address.parse().is_ok_and(|at: Address| at.is_of_closure()) => {
-                Self::Other(why.into())
-            }
-            error => Self::Other(error.to_string()),
-        }
-    }
-}
-
-/// The reasons to refuse an incoming connection also end a dial.
-impl From<RefusedReason> for Failure {
-    fn from(reason: RefusedReason) -> Self {
-        use RefusedReason::{Handshake, RejectedByPeer};
-        match &reason {
-            RejectedByPeer(Reject::NodeReplaced { actual })
-            | Handshake(HandshakeError::NodeReplaced { actual, .. }) => Self::Replaced(*actual),
-            RejectedByPeer(Reject::Duplicate | Reject::SelfConnection) => Self::Duplicate,
-            RejectedByPeer(Reject::Unauthorized(_)) => Self::Denied(reason.to_string()),
-            _ if !reason.is_about_identity() => Self::Other(reason.to_string()),
-            Handshake(error) => Self::Refused(format!("refused the peer: {error}")),
-            _ => Self::Refused(reason.to_string()),
-        }
-    }
 }
 
 impl Inner {
@@ -653,115 +492,4 @@ async fn try_sockets(
         });
         telling.unwrap_or_else(|| Failure::Other("the host has no address".into()))
     })?
-}
-
-/// Performs the dialer's side of the handshake, and checks the peer's identity.
-async fn shake_hands(
-    inner: &Arc<Inner>,
-    mut connection: Box<dyn Connection>,
-    expected: Option<NodeId>,
-    sessions: u64,
-    mut terms: Terms,
-) -> Result<Connected, Failure> {
-    connection.establish().await?;
-    let proof = connection.proof();
-    let remote = connection.remote();
-    let carries = Carries::of(&*connection);
-    let secret = inner.connector.secret(&*connection)?;
-    let (mut receiver, mut sender) = connection.split();
-    if terms.made_by == MadeBy::Closure {
-        discard_leftovers(&mut *receiver)?;
-    }
-    let open_hello = if expected.is_none() { inner.connector.crossings.open_hello() } else { None };
-    // If a hello for any node could cross a dial of the peer (see `crossing.rs`), this node only asks for the id.
-    let only_asks = expected.is_none() && open_hello.is_none() && terms.made_by == MadeBy::Node;
-    let expected = if only_asks { Some(NO_NODE) } else { expected };
-    let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
-    retain_meaningful(&mut own.addresses, &remote, &proof);
-    if terms.made_by == MadeBy::Closure {
-        own.features |= feature::LOGIN;
-    }
-    let token = inner.connector.tokens.mint();
-    let mut handshake = Handshake::dial_over(own, carries.facts(token.token));
-    let mut rest = BytesMut::new();
-    loop {
-        // Look for an answer even if sending failed: an acceptor that refuses this node may say why without reading.
-        let sent = send(&mut handshake, &mut *sender).await;
-        if receive(&mut *receiver, &mut rest).await? == 0 {
-            sent?;
-            return Err(Failure::Other(CloseReason::EndOfStream.to_string()));
-        }
-        match handshake.receive(&mut rest) {
-            Ok(Some(Progress::Accepted(agreed))) => {
-                if let Err(reject) = check(&proof, agreed.peer()) {
-                    say_goodbye(inner, agreed, carries, &mut *sender, &reject).await;
-                    return Err(RefusedReason::Rejected(reject).into());
-                }
-                terms.side = match agreed.peer().connection.user {
-                    None => Side::Uninformed,
-                    Some(NO_USER) => Side::Dialer,
-                    Some(user) => Side::User(user),
-                };
-                return Ok(Connected {
-                    agreed,
-                    proof,
-                    remote,
-                    carries,
-                    receiver,
-                    sender,
-                    rest,
-                    terms,
-                    token,
-                    open_hello,
-                });
-            }
-            Ok(Some(Progress::Rejected(reject))) => return Err(RefusedReason::RejectedByPeer(reject).into()),
-            Ok(Some(Progress::Offered(_)) | None) => handshake.show_token(|tag| inner.connector.tokens.lost(tag)),
-            Err(error) => {
-                // Tell the acceptor, if it still reads.
-                let _ = send(&mut handshake, &mut *sender).await;
-                return Err(RefusedReason::Handshake(error).into());
-            }
-        }
-    }
-}
-
-/// Drops unread bytes of a serial line. Otherwise each hello could get the answer to the one before it.
-fn discard_leftovers(receiver: &mut dyn Receiver) -> Result<(), TransportError> {
-    for _ in 0..LEFTOVER_READS_MAX {
-        let length = now_or_never(pin!(receive(receiver, &mut BytesMut::new()))).transpose()?;
-        if length.unwrap_or(0) == 0 {
-            break;
-        }
-    }
-    Ok(())
-}
-
-/// Tells the acceptor, for which the session has already begun, why it ends.
-async fn say_goodbye(inner: &Inner, agreed: Agreed, carries: Carries, sender: &mut dyn Sender, reject: &Reject) {
-    let mut session = Session::new(inner.limits.clone());
-    session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
-    session.goodbye(Goodbye::Protocol(reject.to_string().into()));
-    let mut batch = VecDeque::new();
-    let mut bulk = vec![VecDeque::new(); carries.bulk_streams];
-    session.transmit_all(now(), usize::MAX, &mut batch, &mut bulk);
-    for (stream, batch) in bulk.iter_mut().enumerate() {
-        if poll_fn(|cx| sender.poll_send_bulk(cx, stream, batch)).await.is_err() {
-            return;
-        }
-    }
-    if poll_fn(|cx| sender.poll_send(cx, &mut batch)).await.is_ok() {
-        let _ = poll_fn(|cx| sender.poll_close(cx)).await;
-    }
-}
-
-/// Sends the pending bytes of the handshake.
-pub(crate) async fn send(handshake: &mut Handshake, sender: &mut dyn Sender) -> Result<(), TransportError> {
-    let mut batch = handshake.transmit().into_iter().collect();
-    std::future::poll_fn(|cx| sender.poll_send(cx, &mut batch)).await
-}
-
-/// Appends received bytes to `into`, and returns their number. It is 0 at the end of the stream.
-pub(crate) async fn receive(receiver: &mut dyn Receiver, into: &mut BytesMut) -> Result<usize, TransportError> {
-    std::future::poll_fn(|cx| receiver.poll_receive(cx, into)).await
 }

@@ -1,0 +1,200 @@
+//! Performs the handshake of a connection that this node has made.
+
+use std::{collections::VecDeque, future::poll_fn, pin::pin, sync::Arc};
+
+use actor_core::NodeId;
+use actor_wire::{now, now_or_never};
+use bytes::BytesMut;
+
+use super::{
+    announced::retain_meaningful,
+    crossing::OpenHello,
+    failure::Failure,
+    identity::check,
+    refused::RefusedReason,
+    terms::{MadeBy, Side, Terms},
+    tokens::OwnToken,
+};
+use crate::{
+    Address, Proof,
+    node::{
+        Inner, PeerLink,
+        link::reader,
+        own_logins::{NO_USER, Stamp},
+    },
+    protocol::{Agreed, CloseReason, Goodbye, Handshake, HelloConfig, PeerHello, Progress, Reject, Session, feature},
+    transport::{Connection, Receiver, Sender, TransportError, connection::Carries},
+};
+
+/// The id that a dialer expects in order to learn which node is at an address. No node has it.
+pub(super) const NO_NODE: NodeId = NodeId::from_bits(0);
+/// Maximum number of reads that are dropped before a hello. The next attempt drops more.
+const LEFTOVER_READS_MAX: usize = 128;
+
+/// A connection whose handshake has succeeded.
+pub(crate) struct Connected {
+    pub(crate) agreed: Agreed,
+    proof: Proof,
+    remote: String,
+    carries: Carries,
+    receiver: Box<dyn Receiver>,
+    sender: Box<dyn Sender>,
+    rest: BytesMut,
+    pub(super) terms: Terms,
+    token: OwnToken,
+    /// Kept until the link has the connection.
+    pub(super) open_hello: Option<OpenHello>,
+}
+
+impl Connected {
+    /// Returns the peer's hello, without the addresses that are of no use here.
+    pub(super) fn hello(&self) -> PeerHello {
+        let mut hello = self.agreed.peer().clone();
+        retain_meaningful(&mut hello.addresses, &self.remote, &self.proof);
+        // Dialing one of these addresses would bypass the closure's proxy or login.
+        if self.terms.made_by == MadeBy::Closure {
+            hello.addresses.clear();
+        }
+        hello
+    }
+
+    /// Records the user that the peer has named.
+    pub(super) fn note_login(&self, inner: &Inner, address: &Address, dialed: Stamp) {
+        let server = self.agreed.peer();
+        inner.note_login(address, server.node, server.connection.user.unwrap_or(NO_USER), dialed);
+    }
+
+    /// Keeps later dials for the same peer from logging in as another user, by another closure or another URL.
+    pub(super) fn forget_other_logins(&self, inner: &Inner, address: &Address) {
+        let node = self.agreed.peer().node;
+        // A connection without a user may have values that stand for one.
+        if matches!(self.terms.side, Side::User(_)) || inner.own_logins.read(|table| table.logout_of(node)) > 0 {
+            inner.peers.retain_addresses(node, |known| known == address);
+        } else if self.terms.made_by == MadeBy::Closure {
+            inner.peers.retain_addresses(node, |known| known == address || !known.is_of_closure());
+        }
+    }
+
+    /// Begins the session on this connection, unless the link has got another connection in the meantime.
+    pub(crate) fn begin(self, link: &Arc<PeerLink>) {
+        if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
+            // A logout on another thread may not have found the link yet.
+            if link.dialed.get().is_some_and(|(address, stamp)| link.inner.has_logged_out(address, *stamp)) {
+                return link.hang_up_with(Goodbye::logout());
+            }
+            link.set_sender(self.sender, self.carries.bulk_streams);
+            reader::start(link, self.receiver, self.rest, self.carries);
+        }
+    }
+}
+
+/// Performs the dialer's side of the handshake, and checks the peer's identity.
+pub(super) async fn shake_hands(
+    inner: &Arc<Inner>,
+    mut connection: Box<dyn Connection>,
+    expected: Option<NodeId>,
+    sessions: u64,
+    mut terms: Terms,
+) -> Result<Connected, Failure> {
+    connection.establish().await?;
+    let proof = connection.proof();
+    let remote = connection.remote();
+    let carries = Carries::of(&*connection);
+    let secret = inner.connector.secret(&*connection)?;
+    let (mut receiver, mut sender) = connection.split();
+    if terms.made_by == MadeBy::Closure {
+        discard_leftovers(&mut *receiver)?;
+    }
+    let open_hello = if expected.is_none() { inner.connector.crossings.open_hello() } else { None };
+    // If a hello for any node could cross a dial of the peer (see `crossing.rs`), this node only asks for the id.
+    let only_asks = expected.is_none() && open_hello.is_none() && terms.made_by == MadeBy::Node;
+    let expected = if only_asks { Some(NO_NODE) } else { expected };
+    let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
+    retain_meaningful(&mut own.addresses, &remote, &proof);
+    if terms.made_by == MadeBy::Closure {
+        own.features |= feature::LOGIN;
+    }
+    let token = inner.connector.tokens.mint();
+    let mut handshake = Handshake::dial_over(own, carries.facts(token.token));
+    let mut rest = BytesMut::new();
+    loop {
+        // Look for an answer even if sending failed: an acceptor that refuses this node may say why without reading.
+        let sent = send(&mut handshake, &mut *sender).await;
+        if receive(&mut *receiver, &mut rest).await? == 0 {
+            sent?;
+            return Err(Failure::Other(CloseReason::EndOfStream.to_string()));
+        }
+        match handshake.receive(&mut rest) {
+            Ok(Some(Progress::Accepted(agreed))) => {
+                if let Err(reject) = check(&proof, agreed.peer()) {
+                    say_goodbye(inner, agreed, carries, &mut *sender, &reject).await;
+                    return Err(RefusedReason::Rejected(reject).into());
+                }
+                terms.side = match agreed.peer().connection.user {
+                    None => Side::Uninformed,
+                    Some(NO_USER) => Side::Dialer,
+                    Some(user) => Side::User(user),
+                };
+                return Ok(Connected {
+                    agreed,
+                    proof,
+                    remote,
+                    carries,
+                    receiver,
+                    sender,
+                    rest,
+                    terms,
+                    token,
+                    open_hello,
+                });
+            }
+            Ok(Some(Progress::Rejected(reject))) => return Err(RefusedReason::RejectedByPeer(reject).into()),
+            Ok(Some(Progress::Offered(_)) | None) => handshake.show_token(|tag| inner.connector.tokens.lost(tag)),
+            Err(error) => {
+                // Tell the acceptor, if it still reads.
+                let _ = send(&mut handshake, &mut *sender).await;
+                return Err(RefusedReason::Handshake(error).into());
+            }
+        }
+    }
+}
+
+/// Drops unread bytes of a serial line. Otherwise each hello could get the answer to the one before it.
+fn discard_leftovers(receiver: &mut dyn Receiver) -> Result<(), TransportError> {
+    for _ in 0..LEFTOVER_READS_MAX {
+        let length = now_or_never(pin!(receive(receiver, &mut BytesMut::new()))).transpose()?;
+        if length.unwrap_or(0) == 0 {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Tells the acceptor, for which the session has already begun, why it ends.
+async fn say_goodbye(inner: &Inner, agreed: Agreed, carries: Carries, sender: &mut dyn Sender, reject: &Reject) {
+    let mut session = Session::new(inner.limits.clone());
+    session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
+    session.goodbye(Goodbye::Protocol(reject.to_string().into()));
+    let mut batch = VecDeque::new();
+    let mut bulk = vec![VecDeque::new(); carries.bulk_streams];
+    session.transmit_all(now(), usize::MAX, &mut batch, &mut bulk);
+    for (stream, batch) in bulk.iter_mut().enumerate() {
+        if poll_fn(|cx| sender.poll_send_bulk(cx, stream, batch)).await.is_err() {
+            return;
+        }
+    }
+    if poll_fn(|cx| sender.poll_send(cx, &mut batch)).await.is_ok() {
+        let _ = poll_fn(|cx| sender.poll_close(cx)).await;
+    }
+}
+
+/// Sends the pending bytes of the handshake.
+pub(crate) async fn send(handshake: &mut Handshake, sender: &mut dyn Sender) -> Result<(), TransportError> {
+    let mut batch = handshake.transmit().into_iter().collect();
+    poll_fn(|cx| sender.poll_send(cx, &mut batch)).await
+}
+
+/// Appends received bytes to `into`, and returns their number. It is 0 at the end of the stream.
+pub(crate) async fn receive(receiver: &mut dyn Receiver, into: &mut BytesMut) -> Result<usize, TransportError> {
+    poll_fn(|cx| receiver.poll_receive(cx, into)).await
+}
