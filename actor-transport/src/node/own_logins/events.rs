@@ -3,6 +3,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use actor_core::{NodeId, OneLine, SystemError};
+use actor_wire::lock;
 
 use super::{Stamp, login_ended, table::NewConnection};
 use crate::{
@@ -92,6 +93,7 @@ impl Inner {
     pub(crate) fn note_login(&self, address: &Address, server: NodeId, user: u64, dialed: Stamp) {
         let logins = &self.own_logins;
         let replaced = logins.record(|table| {
+            // The dialer has checked this, but without the lock.
             if table.logout_at(address) > dialed {
                 return Vec::new();
             }
@@ -113,7 +115,7 @@ impl Inner {
         if !addresses.iter().any(|address| self.uses_address(address)) {
             tracing::warn!("`log_out` has ended no login; pass the address of the service, or a clone of its `Dial`");
         }
-        let addresses = self.own_logins.record(|table| table.with_neighbours(addresses));
+        let addresses = lock(&self.own_logins.table).with_neighbours(addresses);
         // The connections go silent first. A call that another thread still sends is then older than the logout, and is not repeated
         // as the next user. They close last, so that no request that loses its link dials again.
         let mut connections: Vec<_> = addresses.iter().flat_map(|address| self.connections_at(address)).collect();
@@ -141,8 +143,7 @@ impl Inner {
     }
 
     fn uses_address(&self, address: &Address) -> bool {
-        let is_listed =
-            self.own_logins.record(|table| table.services.get(address).is_some() || table.has_had_login_at(address));
+        let is_listed = lock(&self.own_logins.table).lists(address);
         is_listed || self.is_programs(address) || !self.peers.with_address(address).is_empty()
     }
 

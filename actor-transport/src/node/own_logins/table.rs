@@ -37,6 +37,46 @@ pub(super) struct NewConnection<'a> {
     pub(super) dialed: Stamp,
 }
 
+/// What the table knew when a connection came, to decide which logins of other users it replaces.
+struct Newcomer<'a> {
+    connection: &'a NewConnection<'a>,
+    /// The other addresses of the services that have the connection's address.
+    neighbours: Vec<(Address, Spread)>,
+    user_at_server: Option<u64>,
+    user_at_address: Option<u64>,
+    /// `true` unless the connection only continues its user's login.
+    is_new_user: bool,
+}
+
+impl Newcomer<'_> {
+    fn replaces(&self, login: &OwnLogin) -> bool {
+        if self.shares_server(login) {
+            return true;
+        }
+        self.shares_address(login) && (login.stage != LoginStage::Connected || self.replaces_connected(login))
+    }
+
+    fn shares_server(&self, login: &OwnLogin) -> bool {
+        let NewConnection { address, server, .. } = *self.connection;
+        // Behind a load balancer, the URL of the next user leads to another node.
+        let is_balanced = self.is_new_user && login.dropped.is_some() && login.address.server() == address.server();
+        login.server == Some(server) || is_balanced
+    }
+
+    fn shares_address(&self, login: &OwnLogin) -> bool {
+        login.address == *self.connection.address || self.neighbours.iter().any(|(at, _)| *at == login.address)
+    }
+
+    /// Two servers may always have different users. Their connections must not end each other again and again.
+    fn replaces_connected(&self, login: &OwnLogin) -> bool {
+        match self.user_at_server {
+            Some(former) => login.user == former,
+            None if login.address == *self.connection.address || Some(login.user) == self.user_at_address => true,
+            None => self.neighbours.contains(&(login.address.clone(), Spread::AllAtOnce)),
+        }
+    }
+}
+
 impl LoginTable {
     pub(super) fn stamp(&self) -> Stamp {
         self.now
@@ -52,6 +92,11 @@ impl LoginTable {
 
     pub(crate) fn has_had_login_at(&self, address: &Address) -> bool {
         self.latest_at(address).is_some()
+    }
+
+    /// Returns `true` if an address has a service, or has had a login.
+    pub(super) fn lists(&self, address: &Address) -> bool {
+        self.services.get(address).is_some() || self.has_had_login_at(address)
     }
 
     pub(crate) fn knows(&self, server: NodeId) -> bool {
@@ -167,58 +212,56 @@ impl LoginTable {
 
     /// Records a connection, and ends the logins of other users that it replaces. Returns their servers, if they are connected.
     pub(super) fn log_in(&mut self, new: &NewConnection<'_>) -> Vec<NodeId> {
-        let NewConnection { address, server, user, dialed } = *new;
-        let now = self.now;
-        let neighbours = self.services.neighbours(address);
-        let shares_address =
-            |login: &OwnLogin| login.address == *address || neighbours.iter().any(|(at, _)| *at == login.address);
-        if user == NO_USER && !self.knows(server) && !self.logins.iter().any(shares_address) {
+        let NewConnection { address, server, user, .. } = *new;
+        let mut next = self.continued(address, Some(server), user);
+        let user_at_address = self.latest_at(address).map(|login| login.user);
+        let newcomer = Newcomer {
+            connection: new,
+            neighbours: self.services.neighbours(address),
+            user_at_server: self.latest_of(server).map(|login| login.user),
+            user_at_address,
+            is_new_user: user != NO_USER && (next.began == self.now || user_at_address != Some(user)),
+        };
+        if user == NO_USER && !self.knows(server) && !self.logins.iter().any(|login| newcomer.shares_address(login)) {
             return Vec::new();
         }
-        let user_at_server = self.latest_of(server).map(|login| login.user);
-        let user_at_address = self.latest_at(address).map(|login| login.user);
-        // Two servers may always have different users. Their connections must not end each other again and again.
-        let replaces_connected = |login: &OwnLogin| match user_at_server {
-            Some(former) => login.user == former,
-            None if login.address == *address || Some(login.user) == user_at_address => true,
-            None => neighbours.contains(&(login.address.clone(), Spread::AllAtOnce)),
-        };
-        let mut next = self.continued(address, Some(server), user);
-        let used = self.services.get(address);
-        let is_new_user = user != NO_USER && (next.began == now || user_at_address != Some(user));
-        let mut connected = Vec::new();
-        for login in self.logins.iter_mut().filter(|login| login.is_other_than(user)) {
-            let is_connected = login.stage == LoginStage::Connected;
-            // Behind a load balancer, the URL of the next user leads to another node.
-            let is_balanced = is_new_user && login.dropped.is_some() && login.address.server() == address.server();
-            let shares_server = login.server == Some(server) || is_balanced;
-            let end = if shares_address(login) { login.end(now, dialed) } else { login.end_for(used, now) };
-            if !shares_server && !shares_address(login) {
-                if !is_connected && is_new_user {
-                    next.first.anywhere = next.first.anywhere.max(end);
-                }
-                continue;
-            } else if !shares_server && is_connected && !replaces_connected(login) {
-                continue;
-            }
-            if is_connected {
-                connected.extend(login.server);
-            }
-            if shares_address(login) {
-                next.first.by_address = next.first.by_address.max(end);
-            }
-            next.first.by_server = next.first.by_server.max(end);
-            login.finish(end);
-        }
+        let connected = self.end_replaced(&newcomer, &mut next.first);
         // A login that the program has given up has reached a new server. Its successor may lead there by now, too.
-        if user_at_server.is_none() && next.dropped.is_some() {
+        if !self.knows(server) && next.dropped.is_some() {
             self.services.forget_answers_except(server);
         }
         self.add(next);
         connected
     }
 
-    /// Returns these addresses, and those that share their logins.
+    /// Ends the logins that a connection replaces, and raises `first` above their requests. Returns their connected servers.
+    fn end_replaced(&mut self, newcomer: &Newcomer<'_>, first: &mut FirstStamps) -> Vec<NodeId> {
+        let NewConnection { address, user, dialed, .. } = *newcomer.connection;
+        let used = self.services.get(address);
+        let mut connected = Vec::new();
+        for login in self.logins.iter_mut().filter(|login| login.is_other_than(user)) {
+            let is_connected = login.stage == LoginStage::Connected;
+            let shares_address = newcomer.shares_address(login);
+            let end = if shares_address { login.end(self.now, dialed) } else { login.end_for(used, self.now) };
+            if !newcomer.replaces(login) {
+                if !is_connected && newcomer.is_new_user {
+                    first.anywhere = first.anywhere.max(end);
+                }
+                continue;
+            }
+            if is_connected {
+                connected.extend(login.server);
+            }
+            if shares_address {
+                first.by_address = first.by_address.max(end);
+            }
+            first.by_server = first.by_server.max(end);
+            login.finish(end);
+        }
+        connected
+    }
+
+    /// Returns these addresses, and the other addresses that share their logins.
     pub(super) fn with_neighbours(&self, addresses: &[Address]) -> Vec<Address> {
         let mut all = addresses.to_vec();
         for (neighbour, _) in addresses.iter().flat_map(|address| self.services.neighbours(address)) {
