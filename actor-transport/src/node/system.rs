@@ -104,19 +104,8 @@ impl ActorSystem for Node {
         header: Header,
         waker: &Waker,
     ) -> Awaited<'a, Self> {
-        let target = *target;
-        let types = Some(types);
-        let request = Request {
-            target,
-            method,
-            types,
-            header,
-            arguments,
-            is_one_way: false,
-            is_new: true,
-            is_attempt: false,
-            stamp: None,
-        };
+        let mut request = Request::new(*target, method, Some(types), header, arguments);
+        request.is_new = true;
         self.begin_call(request, waker)
     }
 

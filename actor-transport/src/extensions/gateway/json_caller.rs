@@ -98,18 +98,8 @@ fn pass_on(
         Box::pin(async move {
             let deadline = header.end();
             let is_plain = node.inner.extensions.route(&target).is_none();
-            let types = Some(types);
-            let request = Request {
-                target,
-                method,
-                types,
-                header,
-                arguments,
-                is_one_way: false,
-                is_new: true,
-                is_attempt: false,
-                stamp: None,
-            };
+            let mut request = Request::new(target, method, Some(types), header, arguments);
+            request.is_new = true;
             match node.send(request, Waker::noop()).await {
                 Ok(Reply::OfPeer { link, body, elapsed, .. }) => {
                     let result = match body {

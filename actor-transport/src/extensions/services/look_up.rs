@@ -20,7 +20,11 @@ use super::{
 use crate::node::{
     Node, PeerLink,
     actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type},
-    calls::{here::run_here, request::Request, send::Sending},
+    calls::{
+        here::run_here,
+        request::{Request, RequestLogin},
+        send::Sending,
+    },
     connect::{known_addresses::Endpoint, peers::Ownership},
     forwarder::{Destination, RequestKind, TRUST_TIME},
 };
@@ -195,7 +199,7 @@ impl Role {
 #[inline(always)]
 pub(super) fn send_to_holder(node: &Node, mut request: Request, waker: &Waker) -> Sending {
     // The login of a role is that of its address, so the request must stay on the link that has answered there.
-    request.stamp = None;
+    request.login = RequestLogin::OfLink;
     if !IN_PAGE && request.target.node() == node.id() {
         Sending::Later(run_here(&node.inner, node.inner.local(&request.target), request))
     } else {

@@ -171,18 +171,7 @@ impl<A: Payload, R: Payload> Operation<A, R> {
             return Err(SystemError::Unencodable { method: method.name().into(), why: why.to_string().into() });
         }
         let target = ActorId::new(link.peer(), NODE_INSTANCE);
-        let arguments = NodeEncoder::of(body);
-        Ok(Request {
-            target,
-            method,
-            types: None,
-            header,
-            arguments,
-            is_one_way: false,
-            is_new: false,
-            is_attempt: false,
-            stamp: None,
-        })
+        Ok(Request::new(target, method, None, header, NodeEncoder::of(body)))
     }
 }
 

@@ -6,7 +6,11 @@ use actor_core::{ActorId, Header, MethodInfo, MethodTypes, RemoteCall};
 use actor_wire::{KeptMessage, lock};
 
 use super::{arguments::NodeEncoder, passing::Passed};
-use crate::node::{Node, actors::lent::KeepAlive, own_logins::Stamp};
+use crate::node::{
+    Node,
+    actors::lent::KeepAlive,
+    own_logins::{OwnLogins, Stamp},
+};
 
 /// A call or a one-way message. `A` holds its encoded arguments.
 pub(crate) struct Request<A = NodeEncoder> {
@@ -21,16 +25,41 @@ pub(crate) struct Request<A = NodeEncoder> {
     pub(crate) is_new: bool,
     /// `true` if a forwarder may send the request again. It then counts the call's failure, once that is final.
     pub(crate) is_attempt: bool,
-    /// Says under which login the request was made. `Node::send` sets it. An attempt without one may use only the link that its
-    /// handle remembers, whose login the sender has checked.
-    pub(crate) stamp: Option<Stamp>,
+    pub(crate) login: RequestLogin,
+}
+
+/// The login under which a request has to run.
+#[derive(Clone, Copy)]
+pub(crate) enum RequestLogin {
+    /// The node's present login. `Node::send` replaces this with a stamp.
+    Present,
+    /// The login that the node had at this stamp.
+    Stamped(Stamp),
+    /// The login of the link that the sending handle remembers. The sender has checked that link, so no other one may be used.
+    OfLink,
+}
+
+impl RequestLogin {
+    /// Returns the stamp for a request that begins to wait in a queue.
+    #[inline(always)]
+    pub(crate) fn stamp(self, logins: &OwnLogins) -> Stamp {
+        match self {
+            Self::Stamped(stamp) => stamp,
+            Self::Present | Self::OfLink => logins.stamp(),
+        }
+    }
 }
 
 impl Request {
-    /// Creates a call with the header that an actor system or its user has filled in.
-    pub(crate) fn of(target: ActorId, method: &'static MethodInfo, arguments: NodeEncoder, call: RemoteCall) -> Self {
-        let types = call.types;
-        let header = call.into_header();
+    /// Creates the first attempt of a call.
+    #[inline(always)]
+    pub(crate) fn new(
+        target: ActorId,
+        method: &'static MethodInfo,
+        types: Option<MethodTypes>,
+        header: Header,
+        arguments: NodeEncoder,
+    ) -> Self {
         Self {
             target,
             method,
@@ -40,17 +69,22 @@ impl Request {
             is_one_way: false,
             is_new: false,
             is_attempt: false,
-            stamp: None,
+            login: RequestLogin::Present,
         }
+    }
+
+    /// Creates a call with the header that an actor system or its user has filled in.
+    pub(crate) fn of(target: ActorId, method: &'static MethodInfo, arguments: NodeEncoder, call: RemoteCall) -> Self {
+        Self::new(target, method, call.types, call.into_header(), arguments)
     }
 
     /// Returns a request that can be sent several times.
     #[inline(always)]
     pub(crate) fn keep(self) -> Request<KeptArguments> {
-        let Self { target, method, types, header, arguments, is_one_way, stamp, .. } = self;
+        let Self { target, method, types, header, arguments, is_one_way, login, .. } = self;
         let references = arguments.references.map(KeptReferences::new);
         let arguments = KeptArguments { body: arguments.body.keep(), references };
-        Request { target, method, types, header, arguments, is_one_way, is_new: false, is_attempt: true, stamp }
+        Request { target, method, types, header, arguments, is_one_way, is_new: false, is_attempt: true, login }
     }
 }
 
@@ -65,11 +99,11 @@ impl Request<KeptArguments> {
     /// Returns a copy for one attempt. The first one takes the streams, so a request with streams cannot be repeated.
     #[inline(always)]
     pub(crate) fn copy_for(&self, target: ActorId) -> Request {
-        let Self { method, types, is_one_way, is_new, is_attempt, stamp, .. } = *self;
+        let Self { method, types, is_one_way, is_new, is_attempt, login, .. } = *self;
         let KeptArguments { body, references } = &self.arguments;
         let references = references.as_deref().and_then(KeptReferences::copy);
         let arguments = NodeEncoder { body: body.copy(), references, failed: None };
-        Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new, is_attempt, stamp }
+        Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new, is_attempt, login }
     }
 
     pub(crate) fn has_streams(&self) -> bool {

@@ -19,7 +19,7 @@ use super::{
     arguments::decode_here,
     encoded::Encoded,
     pending::{PendingCast, PendingReply},
-    request::Request,
+    request::{Request, RequestLogin},
 };
 use crate::{
     node::{
@@ -41,7 +41,7 @@ impl Node {
         let inner = &self.inner;
         let target = request.target;
         if !request.is_attempt {
-            request.stamp = Some(inner.own_logins.stamp_of(&request.header));
+            request.login = RequestLogin::Stamped(inner.own_logins.stamp_of(&request.header));
         }
         if self.known_link(target.node()).is_none() {
             if let Some(route) = inner.extensions.route(&target) {
@@ -53,7 +53,7 @@ impl Node {
             }
         }
         if inner.has_succession_at(target.node())
-            && let Some(stamp) = request.stamp
+            && let RequestLogin::Stamped(stamp) = request.login
         {
             return Sending::Later(self.clone().send_after_succession(request, stamp));
         }
@@ -139,10 +139,10 @@ impl Node {
         let node = request.target.node();
         let link = match self.known_link(node) {
             Some(link) => link.clone(),
-            None => self.find_link(node, request.stamp)?,
+            None => self.find_link(node, request.login)?,
         };
         // After the link is found, because a change of the user is recorded before its connection begins.
-        if let Some(stamp) = request.stamp {
+        if let RequestLogin::Stamped(stamp) = request.login {
             link.check_login(stamp)?;
         }
         if LevelFilter::current() >= LevelFilter::DEBUG {
@@ -153,12 +153,12 @@ impl Node {
 
     /// Returns the link for a request whose handle knows no open one.
     #[inline(never)]
-    fn find_link(&self, node: NodeId, stamp: Option<Stamp>) -> Result<Arc<PeerLink>, SystemError> {
-        match (stamp, self.link.get()) {
+    fn find_link(&self, node: NodeId, login: RequestLogin) -> Result<Arc<PeerLink>, SystemError> {
+        match (login, self.link.get()) {
             // The next link may have another login. The closed one refuses the attempt, and its sender looks again.
-            (None, Some(closed)) if closed.peer() == node => return Ok(closed.clone()),
+            (RequestLogin::OfLink, Some(closed)) if closed.peer() == node => return Ok(closed.clone()),
             // A request from before a logout must not dial.
-            (Some(stamp), _) if self.inner.own_logins.read(|table| table.refuses(node, stamp)) => {
+            (RequestLogin::Stamped(stamp), _) if self.inner.own_logins.refuses(node, stamp) => {
                 return Err(login_ended());
             }
             _ => {}

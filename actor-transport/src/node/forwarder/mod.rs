@@ -181,7 +181,7 @@ pub(crate) fn forward_request(
         kind: RequestKind::of(&request),
         method: Some(method),
         header: request.header.times(),
-        stamp: request.stamp.unwrap_or_else(|| inner.own_logins.stamp()),
+        stamp: request.login.stamp(&inner.own_logins),
         bytes: request.arguments.body.length() as u64,
         has_streams: request.has_streams(),
         send: Box::new(move |to, waker| send(&to.node, request.copy_for(to.actor), waker)),

@@ -26,7 +26,7 @@ use std::{
     task::Poll,
 };
 
-use actor_core::{Header, SystemError};
+use actor_core::{Header, NodeId, SystemError};
 use actor_wire::lock;
 use tokio::sync::Notify;
 
@@ -68,6 +68,11 @@ impl OwnLogins {
     #[inline]
     pub(crate) fn has_any(&self) -> bool {
         self.has_logins.load(Ordering::Acquire)
+    }
+
+    /// Returns `true` if a request for a server is not of the present login there.
+    pub(crate) fn refuses(&self, server: NodeId, stamp: Stamp) -> bool {
+        stamp != self.stamp() && self.read(|table| table.refuses(server, stamp))
     }
 
     /// Reads the table. Returns the default if there has been no login. `read` must take no other lock.

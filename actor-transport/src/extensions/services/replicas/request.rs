@@ -91,7 +91,7 @@ impl<'a> Attempts<'a> {
             replicas,
             kind,
             has_streams: request.has_streams(),
-            stamp: request.stamp.unwrap_or_else(|| replicas.role.inner.own_logins.stamp()),
+            stamp: request.login.stamp(&replicas.role.inner.own_logins),
             request,
             sent_at: None,
             former: None,
