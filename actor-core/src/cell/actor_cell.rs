@@ -596,22 +596,21 @@ impl<S: ActorSystem> ActorCell<S> {
         let is_work = self.actor_type.needs_drop || has_remains || self.has_on_stop();
         let is_plain = !has_remains && !self.has_on_stop() && self.listeners.get().is_none();
         let may_defer = dropping == DropState::SoonIfWork;
+        let is_of_node = self.system.internals().is_some();
         // Outside a round, the `Drop` of a plain state is left to one, so that it does not run in the releasing code.
-        if is_work && is_plain && may_defer && self.dispatcher().is_none() && !is_here(&self.system) {
-            // A node waits for its ready work anyway, so only other systems need the count. The round drops the state,
-            // because it has no cell.
-            if self.system.internals().is_none() {
-                state.ending = self.count_ending();
-            }
+        if is_of_node && is_work && is_plain && may_defer && self.dispatcher().is_none() && !is_here(&self.system) {
+            // A node waits for its ready work anyway, and needs no count. The round drops the state, because it has no cell.
             let _runtime = self.enter_runtime();
             submit(&self.system, state);
             return self.resign_id();
         }
-        // A shutdown has to wait for hooks, tasks and children. A node does that by counting the actors that are
-        // ending. Any other system knows only ids, so the actor keeps its id until it has ended.
-        let keeps_id = (has_remains || self.has_on_stop()) && self.system.internals().is_none() && !self.is_part();
+        // A node counts the actors that are ending. Any other system knows only ids, so the actor keeps its id until it has ended.
+        let keeps_id = is_work && !is_of_node && !self.is_part();
         // Before the id is given back, so that the system knows of the actor at all times.
-        let counted = if is_work && !keeps_id { self.count_ending() } else { None };
+        let counted = match self.system.internals() {
+            Some(node) if is_work => Some(node.count_ending(&self.id)),
+            _ => None,
+        };
         if !keeps_id {
             self.resign_id();
         }
@@ -630,7 +629,8 @@ impl<S: ActorSystem> ActorCell<S> {
             };
             return self.run_task(Box::pin(stopped));
         }
-        let core = if has_remains || self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
+        let core =
+            if keeps_id || has_remains || self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
         let is_elsewhere = may_defer && self.is_work_to_drop(&state);
         if is_elsewhere && core.is_none() {
             // Submit the state itself, which is dropped at its turn because it has no cell. A boxed closure would be
@@ -640,14 +640,6 @@ impl<S: ActorSystem> ActorCell<S> {
         }
         let final_state = FinalState { state: Some(state), core, counted, keeps_id };
         if is_elsewhere { self.run_soon(Box::new(RunOnce(move || drop(final_state)))) } else { drop(final_state) }
-    }
-
-    /// Counts an actor without references as ending, until the result is dropped.
-    fn count_ending(&self) -> Option<Arc<Ending>> {
-        match self.system.internals() {
-            Some(node) => Some(node.count_ending(&self.id)),
-            None => Some(self.runtime.as_ref()?.count_ending()),
-        }
     }
 
     /// Fails a job that did not run. Its caller receives `error`; without a caller it becomes a dead letter.
@@ -675,7 +667,7 @@ impl<S: ActorSystem> Drop for ActorCell<S> {
 /// The rest of an actor without references. Dropping it completes the actor's end.
 struct FinalState<S: ActorSystem> {
     state: Option<Box<CellState<S>>>,
-    /// Set if the end has listeners, or may have to wait for tasks or children.
+    /// Set if the actor keeps its id, has listeners, or may have to wait for tasks or children.
     core: Option<CellCore<S>>,
     counted: Option<Arc<Ending>>,
     /// `true` if the actor has not given its id back yet.

@@ -7,10 +7,8 @@ use tokio::sync::oneshot;
 
 use super::{draining::Drain, stopping::stop_parents_first};
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, CallScope, Settings, WeakAnyLocal,
-    cell::resigned::await_resigned,
-    in_method, poll_without_budget,
-    scheduler::{actor_runtime::ActorRuntime, pool::ReadyPool},
+    ActorSystem, AnyLocal, BoxFuture, CallScope, Settings, WeakAnyLocal, cell::resigned::await_resigned, in_method,
+    poll_without_budget, scheduler::pool::ReadyPool,
 };
 
 /// Time for the messages that hooks have sent, if the drain time is used up.
@@ -101,13 +99,6 @@ impl<S: ActorSystem> PlainSystem<S> {
         let deadline = after(END_TIME_MAX);
         until(self, deadline, await_stopped(actors)).await;
         until(self, deadline, self.await_unreferenced()).await;
-        until(self, deadline, self.await_dropped()).await;
-    }
-
-    /// Waits for the states of actors without references and hooks, whose ids are given back before they are dropped.
-    async fn await_dropped(&self) {
-        let Some(runtime) = ActorRuntime::current() else { return };
-        runtime.all_ended().await;
     }
 }
 

@@ -31,7 +31,7 @@ use super::{
     spare_thread::SpareThread,
     watchdog::{self, Finding, Watched},
 };
-use crate::{ActorSystem, BoxFuture, Ending};
+use crate::{ActorSystem, BoxFuture};
 
 /// The runtimes that have not ended.
 static RUNTIMES: Mutex<Vec<Arc<ActorRuntime>>> = Mutex::new(Vec::new());
@@ -47,8 +47,6 @@ pub(crate) struct ActorRuntime {
     has_ended: AtomicBool,
     #[cfg(not(target_family = "wasm"))]
     pub(super) spare_thread: Option<Arc<SpareThread>>,
-    /// Each actor without references has a clone while its state waits to be dropped.
-    ending: Mutex<Weak<Ending>>,
     /// The rounds that were spawned, and have not ended.
     rounds: Mutex<Vec<Arc<WatchedRound>>>,
 }
@@ -96,7 +94,6 @@ impl ActorRuntime {
             spare_thread: SpareThread::of(&handle),
             handle,
             has_ended: AtomicBool::new(false),
-            ending: Mutex::default(),
             rounds: Mutex::default(),
         });
         runtimes.push(runtime.clone());
@@ -115,24 +112,6 @@ impl ActorRuntime {
         });
         drop(runtime.handle.spawn(waiting));
         runtime
-    }
-
-    /// Counts an actor without references as ending, until the result is dropped.
-    pub(crate) fn count_ending(&self) -> Arc<Ending> {
-        let mut current = lock(&self.ending);
-        current.upgrade().unwrap_or_else(|| {
-            let ending = Arc::new(Ending(Arc::default()));
-            *current = Arc::downgrade(&ending);
-            ending
-        })
-    }
-
-    /// Waits until no actor is counted as ending.
-    pub(crate) async fn all_ended(&self) {
-        let Some(ending) = lock(&self.ending).upgrade() else { return };
-        let ended = ending.0.clone().notified_owned();
-        drop(ending);
-        ended.await;
     }
 
     /// Enters the runtime, if this thread would otherwise start an actor's task on none, or on one that may end before it.
