@@ -175,7 +175,7 @@ impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
     }
 
     fn decode_error(&self, method: &MethodInfo, body: Bytes, context: &DecodeContext) -> Option<AnyError> {
-        let (_, decode_error) = codec_of::<A>(method)?;
+        let (_, decode_error) = forward_of::<A>(method)?.codec?;
         Some(decode_error(body, context))
     }
 
@@ -186,19 +186,22 @@ impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
         handler: HandlerOf<A>,
         call: IncomingCall,
     ) -> BoxFuture<'static, ()> {
-        match codec_of::<A>(method) {
-            Some((pass, _)) => pass(self, decoder, handler, call),
-            None => {
-                handler.on_failure(SystemError::UnknownMethod { method: method.name().into() });
-                Box::pin(std::future::ready(()))
+        let error = match forward_of::<A>(method) {
+            Some(Forward { types, codec: Some((pass, _)), .. }) => {
+                match call.check_types(self.system(), method, *types) {
+                    Ok(()) => return pass(self, decoder, handler, call),
+                    Err(error) => error,
+                }
             }
-        }
+            _ => SystemError::UnknownMethod { method: method.name().into() },
+        };
+        handler.on_failure(error);
+        Box::pin(std::future::ready(()))
     }
 }
 
-/// Returns the functions that pass on calls of `method`. `None` if it is unknown or under `#[local]`.
-fn codec_of<A: MethodList + ?Sized>(method: &MethodInfo) -> Option<(Pass<A>, DecodeError)> {
-    A::FORWARDS.iter().find(|forward| forward.called().hash() == method.hash())?.codec
+fn forward_of<A: MethodList + ?Sized>(method: &MethodInfo) -> Option<&'static Forward<A>> {
+    A::FORWARDS.iter().find(|forward| forward.called().hash() == method.hash())
 }
 
 /// Decodes the arguments at once, and returns the future that makes the call.

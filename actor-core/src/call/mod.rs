@@ -2,6 +2,7 @@
 
 pub(crate) mod any_call;
 mod awake;
+mod caller_types;
 pub(crate) mod cancel;
 pub(crate) mod cast;
 pub(crate) mod deadline;

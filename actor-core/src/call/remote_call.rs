@@ -5,8 +5,10 @@ use std::{fmt, sync::Arc, time::Duration};
 use actor_wire::{FOR_EVER, Instant, RareFields, compat, now};
 use serde::{Deserialize, Serialize};
 
-use super::header::Header;
-use crate::{CallScope, ChainLink, MethodTypes, OnceId, OnceReply, Repeat, SystemError, TraceParent};
+use super::{caller_types, header::Header};
+use crate::{
+    ActorSystem, CallScope, ChainLink, MethodInfo, MethodTypes, OnceId, OnceReply, Repeat, SystemError, TraceParent,
+};
 
 /// The deadline, parent and trace that are sent with a call to another node.
 #[derive(Debug, Clone)]
@@ -68,16 +70,36 @@ impl RemoteCall {
         header
     }
 
-    /// Returns what the callee's system has to know about this call.
+    /// Returns what the callee's system has to know about this call, without the types of its method.
+    ///
+    /// This suits an encoding that has its own rules for versions, such as JSON. With [`Postcard`](crate::Postcard), use
+    /// [`header_with_types`](Self::header_with_types).
     #[must_use]
     pub fn header(&self) -> CallHeader {
+        self.header_with(None)
+    }
+
+    /// Returns the [header](Self::header), and adds the types of the caller's version of `method`.
+    ///
+    /// If the callee's version differs, the call fails with [`SignatureMismatch`](SystemError::SignatureMismatch), and is not
+    /// executed. The receiving system needs no code for that. Its library has to be 0.1.6 or later.
+    ///
+    /// The names of the parameters must be equal, and so must the [schemas](crate::Codec::schema) of the parameters, the value and
+    /// the error. With `Postcard`, those have the names and the order of all fields and variants.
+    #[must_use]
+    pub fn header_with_types(&self, system: &impl ActorSystem, method: &MethodInfo) -> CallHeader {
+        let types = self.types.map(|types| caller_types::describe(system, method, types));
+        self.header_with(types.as_deref())
+    }
+
+    fn header_with(&self, types: Option<&str>) -> CallHeader {
         // Each field is named, so that a new option cannot be forgotten here. Only a node has JSON, live values and logins.
         let RareFields { credential, trace: _, once: _, is_json: _, is_live: _, login_stamp: _ } =
             self.rare.as_deref().cloned().unwrap_or_default();
         CallHeader {
             timeout: self.timeout,
             chain: self.parent.as_ref().map(CallScope::to_links).unwrap_or_default(),
-            options: compat::join_options(self.trace, credential.as_ref()),
+            options: compat::join_options(self.trace, types, credential.as_ref()),
         }
     }
 
@@ -109,6 +131,8 @@ pub struct IncomingCall {
     /// Set to pass the call on to an entity like [`Call::exactly_once`](crate::Call::exactly_once). Only
     /// [`AnyRef::call`](crate::AnyRef::call) reads it.
     pub repeat: Option<Box<Repeat>>,
+    /// Set if the caller has sent its [types](RemoteCall::header_with_types).
+    caller_types: Option<Box<str>>,
     /// The rest of the header. The fields above take precedence.
     rare: Option<Arc<RareFields>>,
 }
@@ -135,7 +159,19 @@ impl IncomingCall {
         header.arrive();
         let trace = header.trace();
         let Header { timeout, deadline, parent, rare } = header;
-        Self { timeout, deadline, parent, trace, inline: false, once: None, repeat: None, rare }
+        Self { timeout, deadline, parent, trace, inline: false, once: None, repeat: None, caller_types: None, rare }
+    }
+
+    /// Fails if the caller has sent its types, and they differ from these.
+    #[inline]
+    pub(crate) fn check_types(
+        &self,
+        system: &impl ActorSystem,
+        method: &MethodInfo,
+        types: MethodTypes,
+    ) -> Result<(), SystemError> {
+        let Some(of_caller) = &self.caller_types else { return Ok(()) };
+        caller_types::compare(method, of_caller, &caller_types::describe(system, method, types))
     }
 
     /// Returns the header, with what the actor system has changed.
@@ -159,7 +195,7 @@ pub struct CallHeader {
     timeout: Duration,
     /// The metadata travels among these links.
     chain: Vec<ChainLink>,
-    /// The trace and the credential. Released systems expect no further field.
+    /// The trace, the caller's types and the credential. Released systems expect no further field.
     #[serde(rename = "trace")]
     options: Option<String>,
 }
@@ -194,6 +230,7 @@ impl From<CallHeader> for IncomingCall {
     fn from(header: CallHeader) -> Self {
         let mut call = Self::new(header.timeout);
         call.trace = header.trace();
+        call.caller_types = header.options.as_deref().and_then(compat::types_in).map(Box::from);
         call.parent = CallScope::from_links(header.chain, None);
         call
     }

@@ -99,6 +99,12 @@ impl<S: ActorSystem> AnyLocal<S> {
             handler.on_failure(self.closed_to_others());
             return None;
         }
+        if let Some(entry) = self.0.entry(method)
+            && let Err(error) = call.check_types(&self.0.system, method, entry.types)
+        {
+            handler.on_failure(error);
+            return None;
+        }
         let call = Incoming { inline: call.inline, once: call.once.take(), header: call.into_header() };
         self.serve(method, decoder, handler, call)
     }

@@ -81,6 +81,10 @@ impl<S: ActorSystem> ConstructorEntry<S> {
         pace: &Pace,
         keep: impl FnOnce(AnyLocal<S>, &S::ActorId) -> Result<(), SystemError> + Send + 'static,
     ) -> Option<CancelToken> {
+        if let Err(error) = call.check_types(system, self.info, self.types) {
+            handler.on_failure(error);
+            return None;
+        }
         (self.construct)(system, decoder, handler, call, pace, Box::new(keep))
     }
 }

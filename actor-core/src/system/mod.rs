@@ -87,6 +87,7 @@ impl Drop for Ending {
 /// | links in both directions | [`remote_link`](Self::remote_link) | `link` and `depend_on` log a warning. The remote actor does not learn of them. |
 /// | references that keep their actors | [`reference_encoded`](Self::reference_encoded), [`hold`](Self::hold) | An actor ends with its last local reference. Remote calls then fail with `UnknownActor`. |
 /// | slowing senders | wait for [`AnyLocal::room`] | One-way messages from other nodes fill a mailbox without limit. |
+/// | comparing types | send [`RemoteCall::header_with_types`] | Another version of a method may misread its arguments or its result. |
 /// | credentials | check [`CallHeader::credential`](crate::CallHeader::credential) | Each call is admitted. |
 /// | dead letters | [`dead_letter`](Self::dead_letter) | One-way messages that fail are not reported. |
 /// | own limits and values | [`settings`](Self::settings) | The default [`Settings`] apply, and `ctx.get` finds nothing. |
@@ -136,8 +137,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
 
     /// Removes an actor that has ended or failed to start.
     ///
-    /// An actor that has lost its last reference keeps its id until its method under `#[on_stop]`, its tasks and its children
-    /// have ended. Its weak reference cannot be upgraded meanwhile.
+    /// An actor that has lost its last reference keeps its id until its method under `#[on_stop]`, its `Drop`, its tasks and
+    /// its children have ended. Its weak reference cannot be upgraded meanwhile.
     fn resign_id(&self, id: &Self::ActorId);
 
     /// Returns the local actor with this id, or `None` to make a remote reference.
@@ -165,8 +166,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
 
     /// Sends a recorded invocation and waits for its result.
     ///
-    /// - Send [`call.header()`](RemoteCall::header) with the method's name and the arguments. The receiving system passes
-    ///   all of them to [`execute_distributed_target`](crate::execute_distributed_target), or replies `UnknownActor`.
+    /// - Send the call's [header](RemoteCall::header_with_types) with the method's name and the arguments. The receiving system
+    ///   passes all of them to [`execute_distributed_target`](crate::execute_distributed_target), or replies `UnknownActor`.
     /// - Calls and one-way messages to one node must arrive in the order of their first polls.
     /// - If the future is dropped, the receiving system must cancel the [`CancelToken`](crate::CancelToken) of the call.
     /// - Decode the reply with [`Reply::decode_value`] or [`Reply::decode_error`]. If that fails, return

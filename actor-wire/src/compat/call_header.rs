@@ -1,24 +1,42 @@
 //! The options in a `CallHeader`, which actor systems other than the node send.
 //!
-//! Its released form ends with an optional text for the trace. A credential follows the trace in that text, on a line of its
-//! own. An earlier release takes such a text for a malformed trace, and runs the call without both.
+//! Its released form ends with an optional text for the trace. The caller's types and a credential follow the trace in that text,
+//! each on a line of its own. An earlier release takes a text with an unknown line for a malformed trace.
 
 use crate::{Credential, TraceParent};
 
+const TYPES: &str = "\ntypes ";
+/// The last line, because a credential may contain any text.
 const CREDENTIAL: &str = "\ncredential ";
 
-/// Returns the text for these options. Without a credential, it is that of earlier releases.
+/// Returns the text for these options. With only a trace, it is that of all releases.
 #[must_use]
-pub fn join_options(trace: Option<TraceParent>, credential: Option<&Credential>) -> Option<String> {
-    let trace = trace.map(|trace| trace.to_string());
-    let Some(credential) = credential else { return trace };
-    Some([&trace.unwrap_or_default(), CREDENTIAL, credential.reveal()].concat())
+pub fn join_options(
+    trace: Option<TraceParent>,
+    types: Option<&str>,
+    credential: Option<&Credential>,
+) -> Option<String> {
+    let mut options = trace.map(|trace| trace.to_string());
+    if let Some(types) = types {
+        options.get_or_insert_default().extend([TYPES, types]);
+    }
+    if let Some(credential) = credential {
+        options.get_or_insert_default().extend([CREDENTIAL, credential.reveal()]);
+    }
+    options
 }
 
 /// Returns the trace in such a text, unless it is malformed.
 #[must_use]
 pub fn trace_in(options: &str) -> Option<TraceParent> {
-    options.split(CREDENTIAL).next()?.parse().ok()
+    options.split(CREDENTIAL).next()?.split(TYPES).next()?.parse().ok()
+}
+
+/// Returns the caller's types in such a text.
+#[must_use]
+pub fn types_in(options: &str) -> Option<&str> {
+    let before_credential = options.split(CREDENTIAL).next()?;
+    Some(before_credential.split_once(TYPES)?.1)
 }
 
 /// Returns the credential in such a text.
