@@ -368,7 +368,7 @@
 //! | `gateway` | [`gateway`]: calls from other languages, with gRPC, or with HTTP and JSON, and calls of gRPC services |
 //! | `console` | [`Console`]: a live page for the whole cluster, with metrics and JSON |
 //! | `supervision` | [`supervision`]: supervisors, which restart actors that have crashed |
-//! | `protobuf` | [`system::Protobuf`]: messages of `prost` as the encoding of an actor system of your own |
+//! | `protobuf` | [`system::Protobuf`]: messages of `prost` in a [`Via`], or as the encoding of an actor system of your own |
 //! | `metrics` | `Node::publish_metrics`: figures for any exporter of the `metrics` crate |
 //! | `process` | [`process`]: async functions with typed mailboxes and selective receive |
 //! | `signal` | [`signal::wait_for_exit`]; comes with `cluster` |
@@ -382,7 +382,7 @@ pub use actor_core::{
     ActorId, ActorRef, Attachment, Bytes, Call, CallError, Caller, CancelToken, Cast, Context, DeadLetter, Delegated,
     Dispatcher, ExactlyOnce, Exit, ExitReason, Group, IncomingCall, Monitor, NetworkError, NodeId, Outcome, Overflow,
     ReminderTime, Reserved, SpawnOptions, SystemError, Terminated, Termination, TextError, Timer, TraceParent,
-    TracePropagator, WeakRef, broadcast, distributed, distributed_actor,
+    TracePropagator, Via, WeakRef, broadcast, distributed, distributed_actor,
 };
 #[cfg(feature = "etcd")]
 pub use actor_entity::EtcdStore;

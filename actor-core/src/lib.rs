@@ -129,7 +129,7 @@ pub use actor_wire::{
     InvocationEncoder, LogLimit, LogLine, Member, MethodInfo, MethodSchema, MethodTypes, Mismatch, NetworkError, Never,
     NodeId, OnceId, OneLine, Outcome, Parameter, ParseIdError, ParseTraceParentError, Pauses, Permit, Postcard, Reply,
     ResultHandler, Results, Schema, Segments, Shape, SystemError, SystemFailure, Terminated, TextError, TraceParent,
-    Trial, catch_panic, later,
+    Trial, Via, catch_panic, later,
 };
 #[doc(hidden)]
 pub use actor_wire::{Credential, EntityNames, NameTable};

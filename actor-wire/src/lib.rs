@@ -50,7 +50,7 @@ pub use self::{
     clock::later,
     codec::{
         Codec, CodecError, DecodeContext, DecodeLimits, DecodeMemory, EncodeBuffer, Follows, Member, MethodSchema,
-        MethodTypes, Mismatch, Postcard, Results, Schema, Segments, Shape, Trial,
+        MethodTypes, Mismatch, Postcard, Results, Schema, Segments, Shape, Trial, Via,
     },
     compat::ChainLink,
     dead_letter::DeadLetter,

@@ -2,7 +2,10 @@
 
 use std::{any::Any, cell::RefCell, fmt, sync::Arc};
 
-use super::{DecodeLimits, DecodeMemory, Schema, stack};
+use super::{
+    DecodeLimits, DecodeMemory, Schema, stack,
+    via::{InVia, NO_REFERENCES},
+};
 
 /// The context of a decoder: the actor system that resolves references, and the limits for decoded values.
 ///
@@ -136,6 +139,15 @@ impl DecodeContext {
         CURRENT.with_borrow(Clone::clone).map(|context| context.with_json(None))
     }
 
+    /// Lowers the heap that later decoders of nested bytes in the innermost scope may take.
+    pub(super) fn reduce_heap_base(bytes: usize) {
+        CURRENT.with_borrow_mut(|current| {
+            if let Some(Self { limits, .. }) = current {
+                limits.heap_base_bytes = limits.heap_base_bytes.saturating_sub(bytes);
+            }
+        });
+    }
+
     /// Returns the system of the innermost scope.
     #[doc(hidden)]
     pub fn current_system<S: Clone + 'static>() -> Result<S, &'static str> {
@@ -143,11 +155,11 @@ impl DecodeContext {
             None => Err("a reference can only be decoded by an actor system; open a `DecodeContext::scope`"),
             // A client could otherwise reach actors that the gateway does not expose.
             Some(Self { json: Some(_), is_named: true, .. }) => Err("only nodes can pass a reference to an actor"),
-            Some(context) => context
-                .system
-                .downcast_ref::<S>()
-                .cloned()
-                .ok_or("the reference belongs to another type of actor system"),
+            Some(context) => match context.system.downcast_ref::<S>() {
+                Some(system) => Ok(system.clone()),
+                None if context.system.is::<InVia>() => Err(NO_REFERENCES),
+                None => Err("the reference belongs to another type of actor system"),
+            },
         })
     }
 }

@@ -20,6 +20,7 @@ mod stack;
 mod substitute;
 mod trial;
 mod untyped;
+mod via;
 
 use std::fmt::Display;
 
@@ -36,6 +37,7 @@ pub use self::{
     schema::{Described, Follows, Member, MethodSchema, MethodTypes, Mismatch, ParameterType, Results, Schema, Shape},
     substitute::Reads,
     trial::Trial,
+    via::Via,
 };
 
 /// Encodes and decodes values of type `T`.

@@ -10,7 +10,8 @@ use super::{Codec, CodecError, DecodeContext, EncodeBuffer};
 /// It is for actor systems of your own, whose parameters, results and errors are to be messages and nothing else. Numbers,
 /// `String`, `Vec<u8>`, `Bytes` and `()` are messages, too: the wrappers of `google.protobuf`.
 ///
-/// Each value is preceded by its length, as a varint. `Node` has the requirement [`Postcard`](super::Postcard).
+/// Each value is preceded by its length, as a varint. `Node` has the requirement [`Postcard`](super::Postcard), and carries a
+/// message in a [`Via`](super::Via). An actor reference is no message, so it cannot be an argument under this requirement.
 #[derive(Debug)]
 pub enum Protobuf {}
 

@@ -224,12 +224,18 @@ impl Comparison<'_> {
                 self.hidden.get_or_insert_with(|| path.into());
                 Ok(())
             }
+            (Shape::Newtype(theirs, _), Shape::Newtype(ours, _)) if writer.is_via() && reader.is_via() => {
+                if theirs == ours { Ok(()) } else { Err(other_type(writer, reader, path)) }
+            }
+            // A `Via` is never unwrapped, because plain bytes lack its encoding.
+            (_, Shape::Newtype(_, inner)) if writer.is_via() => self.compare(at_writer, *inner, path),
+            (Shape::Newtype(_, inner), _) if reader.is_via() => self.compare(*inner, at_reader, path),
             (Shape::Newtype(theirs, a), Shape::Newtype(ours, b)) if theirs == ours || has_notes => {
                 self.compare(*a, *b, path)
             }
             (Shape::Newtype(..), Shape::Newtype(..)) => Err(other_type(writer, reader, path)),
-            (Shape::Newtype(_, inner), _) => self.compare(*inner, at_reader, path),
-            (_, Shape::Newtype(_, inner)) => self.compare(at_writer, *inner, path),
+            (Shape::Newtype(_, inner), _) if !writer.is_via() => self.compare(*inner, at_reader, path),
+            (_, Shape::Newtype(_, inner)) if !reader.is_via() => self.compare(at_writer, *inner, path),
             (Shape::Option(a), Shape::Option(b))
             | (Shape::List(a), Shape::List(b))
             | (Shape::Follows(a), Shape::Follows(b)) => self.compare(*a, *b, path),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{notes::Note, trace::panic_hook::quiet};
-use crate::codec::{CodecError, DecodeContext, erased::UserType, postcard::echo, source::NOWHERE};
+use crate::codec::{CodecError, DecodeContext, erased::UserType, postcard::echo, source::NOWHERE, via::VIA};
 
 /// The largest number of nodes that a peer's schema may have. Comparing and reading take time for each.
 const NODES_MAX: usize = 4096;
@@ -170,6 +170,7 @@ impl Schema {
         let is_flat = |part: &u32| depth_left > 0 && self.is_flat_from(*part, depth_left - 1);
         match self.shape(node) {
             Shape::Opaque(_) | Shape::List(_) | Shape::Map(..) => false,
+            shape if shape.is_via() => false,
             Shape::Option(part) | Shape::Newtype(_, part) | Shape::Gap(part) => is_flat(part),
             Shape::Tuple(parts) => parts.iter().all(is_flat),
             Shape::Struct(_, members) | Shape::Enum(_, members) => members.iter().all(|member| is_flat(&member.node)),
@@ -367,8 +368,18 @@ impl Schema {
 impl Shape {
     /// Keeps the name of a type without the paths of its modules, as in a method's signature.
     pub(super) fn opaque(name: &str) -> Self {
-        let words = name.split_inclusive(|end: char| !(end.is_alphanumeric() || "_:".contains(end)));
-        Self::Opaque(words.map(|word| word.rsplit("::").next().unwrap_or(word)).collect::<String>().into())
+        Self::Opaque(without_modules(name).into())
+    }
+
+    /// Returns the shape of a newtype. A `Via` is named with its generic arguments, because its bytes show no structure.
+    pub(super) fn newtype(name: &str, ty: &str, inner: u32) -> Self {
+        let name = if name == VIA { without_modules(ty) } else { name.into() };
+        Self::Newtype(name.into(), inner)
+    }
+
+    /// Returns `true` for a `Via`. The name that serde derives for another newtype has no generic arguments.
+    pub(super) fn is_via(&self) -> bool {
+        matches!(self, Self::Newtype(name, _) if name.starts_with("Via<"))
     }
 
     /// Returns the nodes that this one refers to.
@@ -448,6 +459,11 @@ impl Shape {
             simple => format!("{simple:?}").to_lowercase(),
         }
     }
+}
+
+fn without_modules(name: &str) -> String {
+    let words = name.split_inclusive(|end: char| !(end.is_alphanumeric() || "_:".contains(end)));
+    words.map(|word| word.rsplit("::").next().unwrap_or(word)).collect()
 }
 
 impl Member {

@@ -126,7 +126,7 @@ impl<'de> Source<'de> for Tracer {
             },
             Want::Newtype => {
                 let node = self.type_at(at, parts.ty.name, parts.name, 1);
-                match self.shape(node, |tracer| Shape::Newtype(parts.name.into(), tracer.node())) {
+                match self.shape(node, |tracer| Shape::newtype(parts.name, parts.ty.name, tracer.node())) {
                     Shape::Newtype(_, inner) => inner,
                     _ => return Err(self.refuse(at)),
                 }
