@@ -159,9 +159,10 @@ pub mod __macro {
 
     pub use crate::{
         __error_form as error_form, __find_protocols as find_protocols, __local_error_form as local_error_form,
-        ActorRef, As, BoxFuture, Call, Callable, Codec, Constructed, Constructor, ConstructorEntry, Context,
-        DeclaredOf, Delegated, DistributedActor, Entry, ExitReason, Forward, IdOf, Method, MethodInfo, MethodList,
-        Never, Parameter, Postcard, Proxy, Reply, RequirementOf, Returned, Spawn, SystemError, Target, Terminated,
+        ActorRef, ActorSystem, As, BoxFuture, Call, Callable, Codec, Constructed, Constructor, ConstructorEntry,
+        Context, DeclaredOf, Delegated, DistributedActor, Entry, ExitReason, Forward, IdOf, Method, MethodInfo,
+        MethodList, Never, Parameter, Postcard, Proxy, Reply, RequirementOf, Returned, Spawn, SystemError, Target,
+        Terminated,
         cell::Downcast,
         cell::implementation::{
             AnyImplementation, EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation,

@@ -3,7 +3,7 @@
 use proc_macro2::{TokenStream, TokenTree};
 use quote::quote;
 use syn::{
-    Attribute, Expr, FnArg, Ident, LitStr, Meta, Path, Signature, Token,
+    Attribute, Expr, FnArg, Ident, LitStr, Meta, Path, Signature, Token, Type,
     ext::IdentExt,
     parse::{ParseStream, Parser},
     punctuated::Punctuated,
@@ -12,6 +12,7 @@ use syn::{
 use crate::{
     diagnostics::Errors,
     fragments,
+    method_generics::TypeList,
     model::{ActorOptions, Cancellation, CfgCondition, MethodOptions},
 };
 
@@ -40,6 +41,7 @@ const URGENT: &str = "urgent";
 const IDEMPOTENT: &str = "idempotent";
 const TIMEOUT: &str = "timeout";
 const WHEN: &str = "when";
+const FOR: &str = "for";
 
 /// Reads the options of `#[distributed_actor(..)]`.
 pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOptions {
@@ -106,10 +108,12 @@ pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> Meth
         } else if option == WHEN {
             let ready = value(option, "the name of a method of the actor: `when = is_open`", input)?;
             set_once(&mut options.when, option, ready, errors);
+        } else if option == FOR {
+            options.lists.push(type_list(input)?);
         } else if option == RESULT {
             set_once(&mut result, option, flag(option, input)?, errors);
         } else if local {
-            let known = "`complete`, `cancellable`, `urgent`, `timeout = duration`, `when = method` and `result`";
+            let known = "`complete`, `cancellable`, `urgent`, `timeout = duration`, `when = method`, `for T in [..]` and `result`";
             return Err(unknown(option, LOCAL, known));
         } else if option == SPAWN {
             // Recorded before its value is checked: even with an error, this is a constructor and not a method.
@@ -120,7 +124,7 @@ pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> Meth
                 option,
                 DISTRIBUTED,
                 "`name = \"..\"`, `complete`, `cancellable`, `urgent`, `idempotent`, `timeout = duration`, \
-                 `when = method`, `result` and `spawn`",
+                 `when = method`, `for T in [..]`, `result` and `spawn`",
             ));
         }
         Ok(())
@@ -156,6 +160,11 @@ pub(crate) fn has_name(path: &Path, name: &str) -> bool {
 /// Returns `true` for a *mark*: `#[distributed]` or `#[local]`, which make a method callable through a reference.
 pub(crate) fn is_mark(attribute: &Attribute) -> bool {
     is(attribute, DISTRIBUTED) || is(attribute, LOCAL)
+}
+
+/// Returns `true` for a mark with the option `for T in [..]`.
+pub(crate) fn has_list(attribute: &Attribute) -> bool {
+    is_mark(attribute) && !method_options(attribute, &mut Errors::default()).lists.is_empty()
 }
 
 /// Removes `#[distributed]` and `#[local]`, and returns them.
@@ -322,6 +331,20 @@ fn duration(input: ParseStream<'_>) -> syn::Result<Expr> {
         Expr::Lit(literal) => Err(syn::Error::new_spanned(literal, "expected a `Duration`")),
         duration => Ok(duration),
     }
+}
+
+/// Reads `T in [..]`.
+fn type_list(input: ParseStream<'_>) -> syn::Result<TypeList> {
+    let read = || -> syn::Result<TypeList> {
+        let parameter = input.parse()?;
+        input.parse::<Token![in]>()?;
+        let content;
+        syn::bracketed!(content in input);
+        let types = Punctuated::<Type, Token![,]>::parse_terminated.parse2(content.parse()?)?;
+        Ok(TypeList { parameter, types: types.into_iter().map(fragments::kept_whole).collect() })
+    };
+    let message = "`for` takes a type parameter and a list of types: `for T in [u32, String]`";
+    read().map_err(|error| syn::Error::new(error.span(), message))
 }
 
 fn name(option: &Ident, input: ParseStream<'_>) -> syn::Result<LitStr> {

@@ -4,17 +4,19 @@
 
 use proc_macro2::{Ident, Span};
 use syn::{
-    Attribute, FnArg, GenericArgument, GenericParam, Generics, ItemImpl, ItemTrait, PathArguments, ReceiverKind,
-    ReturnType, Safety, Signature, Type, TypePath, WherePredicate,
+    Attribute, FnArg, GenericArgument, Generics, ItemImpl, ItemTrait, PathArguments, ReceiverKind, ReturnType, Safety,
+    Signature, Type, TypePath,
 };
 
 use crate::{
     attr,
     diagnostics::Errors,
+    method_generics::TypeList,
     model::{ActorOptions, Hook, Method, SelfParameter},
     tokens::{has_arguments, mentions, parameter_names, peeled, plain_name},
 };
 
+pub(crate) mod generics;
 mod types;
 
 pub(crate) use self::types::output_of_future;
@@ -153,6 +155,7 @@ pub(crate) fn timeouts(generics: &Generics, own: SelfType, methods: &mut [Method
         generic.push(Ident::new("Self", Span::call_site()));
     }
     for method in methods {
+        let generic = [generic.clone(), method.generics.names()].concat();
         if let Some(timeout) = method.options.timeout.take_if(|timeout| mentions(&*timeout, &generic)) {
             let message =
                 "a method has one `timeout` for all types: use a constant that needs no `Self` or generic parameter";
@@ -196,7 +199,7 @@ fn chosen_wire_name(method: &Method) -> Option<String> {
 pub(crate) fn method(signature: &Signature, contexts: &[Option<Attribute>], kind: &str, errors: &mut Errors) {
     qualifiers(signature, kind, errors);
     name(signature, kind, errors);
-    generics(signature, kind, errors);
+    generics::bounds(signature, &[], kind, errors);
     receiver(signature, kind, errors);
     inputs(signature, contexts, kind, errors);
     if let ReturnType::Type(_, ty) = &signature.output {
@@ -205,10 +208,15 @@ pub(crate) fn method(signature: &Signature, contexts: &[Option<Attribute>], kind
 }
 
 /// Checks one constructor, in the same way as a method.
-pub(crate) fn constructor(signature: &Signature, contexts: &[Option<Attribute>], errors: &mut Errors) {
+pub(crate) fn constructor(
+    signature: &Signature,
+    lists: &[TypeList],
+    contexts: &[Option<Attribute>],
+    errors: &mut Errors,
+) {
     let kind = attr::DISTRIBUTED;
     qualifiers(signature, kind, errors);
-    generics(signature, kind, errors);
+    generics::bounds(signature, lists, kind, errors);
     if let Some(receiver) = signature.receiver() {
         errors.at(receiver, "a constructor has no `self` yet: remove this, and return `Self`");
     }
@@ -218,18 +226,6 @@ pub(crate) fn constructor(signature: &Signature, contexts: &[Option<Attribute>],
             errors.at(&signature.ident, "a constructor must return its actor: add `-> Self` or `-> Result<Self, E>`");
         }
         ReturnType::Type(_, ty) => types::result(ty, kind, errors),
-    }
-}
-
-/// Rejects and removes the constructors of a generic impl. Constructors are found by name, and a name does not say what
-/// a generic parameter stands for.
-pub(crate) fn constructors_of(generics: &Generics, constructors: &mut Vec<Method>, errors: &mut Errors) {
-    if let Some(parameter) = parameter_names(generics).first() {
-        for constructor in constructors.drain(..) {
-            let message =
-                format!("a constructor cannot be generic over `{parameter}`: put it into the impl of one type");
-            errors.at(&constructor.ident, message);
-        }
     }
 }
 
@@ -277,6 +273,7 @@ pub(crate) fn method_of_protocol(method: &Method, protocol: &Ident, errors: &mut
         errors.at(when, "`when` depends on the actor, so a protocol cannot use it: remove this");
     }
     let types = method.parameters().map(|parameter| &parameter.ty).chain(&method.result);
+    let types = types.chain(method.options.lists.iter().flat_map(|list| &list.types));
     for ty in types.filter(|ty| mentions(ty, &[Ident::new("Self", protocol.span())])) {
         errors.at(ty, format!("callers do not know the type of the actor: write `dyn {protocol}` instead of `Self`"));
     }
@@ -323,29 +320,6 @@ fn name(signature: &Signature, kind: &str, errors: &mut Errors) {
             &signature.ident,
             format!("`{name}` is already a method of `ActorRef`, so callers could not reach this one: rename it{hint}"),
         );
-    }
-}
-
-fn generics(signature: &Signature, kind: &str, errors: &mut Errors) {
-    for parameter in &signature.generics.params {
-        match parameter {
-            GenericParam::Lifetime(_) => {}
-            GenericParam::Type(parameter) => errors.at(
-                &parameter.ident,
-                format!("a {kind} method cannot be generic yet: write a type instead of `{}`", parameter.ident),
-            ),
-            GenericParam::Const(parameter) => errors.at(
-                &parameter.ident,
-                format!("a {kind} method cannot be generic yet: write a value instead of `{}`", parameter.ident),
-            ),
-        }
-    }
-    // The bounds of a generic method need no error of their own: its parameters were reported above.
-    if let Some(clause) = &signature.generics.where_clause
-        && parameter_names(&signature.generics).is_empty()
-        && !clause.predicates.iter().all(|predicate| matches!(predicate, WherePredicate::Lifetime(_)))
-    {
-        errors.at(clause, format!("a {kind} method cannot have bounds of its own: put them on the impl"));
     }
 }
 

@@ -22,12 +22,11 @@ pub(crate) fn split(item: &mut Item, attribute: &TokenStream) -> Option<TokenStr
 
 /// Returns the first predicate on which it depends whether a function is distributed, is a hook, or takes the context.
 fn first_open_predicate(item: &mut Item) -> Option<TokenStream> {
-    let has_hooks = matches!(item, Item::Impl(_));
     for (attributes, signature) in functions(item) {
         if let Some(predicate) = predicate_of_own_attribute(attributes, signature) {
             return Some(predicate);
         }
-        if has_hooks && let Some(predicate) = condition_of_hook(attributes) {
+        if let Some(predicate) = condition_to_decide(attributes) {
             return Some(predicate);
         }
     }
@@ -66,12 +65,12 @@ fn is_own(meta: &Meta) -> bool {
         || attr::conditional(meta).is_some_and(|(_, inner)| inner.iter().any(is_own))
 }
 
-/// Returns the `#[cfg]` of a hook or of a method under `#[on_reply]`. That of a distributed method need not be decided:
-/// the generated code repeats it.
-fn condition_of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
+/// Returns the `#[cfg]` of a hook, of a method under `#[on_reply]`, or of one that lists types. That of any other
+/// distributed method need not be decided: the generated code repeats it.
+fn condition_to_decide(attributes: &[Attribute]) -> Option<TokenStream> {
     let is_hook =
         |attribute| !attr::is_mark(attribute) && attr::OF_METHODS.iter().any(|name| attr::is(attribute, name));
-    if !attributes.iter().any(is_hook) {
+    if !attributes.iter().any(is_hook) && !attributes.iter().any(attr::has_list) {
         return None;
     }
     attr::condition(attributes).map(|condition| condition.0)
@@ -84,12 +83,17 @@ struct Decision {
 }
 
 impl Decision {
-    /// Rewrites the item for this value of the predicate: removes the hooks that do not exist then, and resolves each
+    /// Rewrites the item for this value of the predicate: removes the functions that do not exist then, and resolves each
     /// `#[cfg_attr(..)]` with the predicate, on functions and on their inputs.
     fn apply_to_item(&self, item: &mut Item) {
         if let Item::Impl(item) = item {
             item.items.retain_mut(|item| match item {
                 ImplItem::Fn(function) => self.keeps(&mut function.attrs),
+                _ => true,
+            });
+        } else if let Item::Trait(item) = item {
+            item.items.retain_mut(|item| match item {
+                TraitItem::Fn(function) => self.keeps(&mut function.attrs),
                 _ => true,
             });
         }
@@ -109,10 +113,10 @@ impl Decision {
         }
     }
 
-    /// Returns `false` for a hook whose `#[cfg]` is this predicate, if that is not met. If it is met, removes the
+    /// Returns `false` for a function whose `#[cfg]` is this predicate, if that is not met. If it is met, removes the
     /// `#[cfg]`, so that the next expansion does not split the item for it again.
     fn keeps(&self, attributes: &mut Vec<Attribute>) -> bool {
-        if condition_of_hook(attributes).is_none_or(|predicate| predicate.to_string() != self.predicate) {
+        if condition_to_decide(attributes).is_none_or(|predicate| predicate.to_string() != self.predicate) {
             return true;
         }
         let is_condition = |meta: &Meta| meta.path().is_ident("cfg");

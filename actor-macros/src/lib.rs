@@ -16,6 +16,7 @@ mod diagnostics;
 mod expand;
 mod fragments;
 mod hook;
+mod method_generics;
 mod model;
 mod parse;
 mod shape;
@@ -53,7 +54,8 @@ use proc_macro::TokenStream;
 ///   run in their order, before all later calls. Up to a mailbox's length of calls can be set aside. Not for reentrant
 ///   actors, whose methods can wait themselves.
 /// - `result`: the return type is a `Result` under another name. Needed only if the type mentions a generic parameter
-///   of the impl.
+///   of the impl or the method.
+/// - `for T in [u32, String]`: the types for a generic parameter, see below.
 ///
 /// A parameter `#[ctx] ctx: &Context<Self>` receives the actor's own context. Callers do not pass it.
 ///
@@ -91,6 +93,21 @@ use proc_macro::TokenStream;
 /// Other nodes and gateways do not see such a method. Its call fails with `Unencodable`, without being executed, through a
 /// reference to another node, to a service, or to an entity. An entity refuses it even while it runs on the caller's node,
 /// so that a program which works on one node works on many. `exactly_once` refuses it, too.
+///
+/// # Generic methods
+/// A distributed method has one option `for T in [..]` for each of its type parameters. Each combination of types is an *instance*,
+/// with its own thunk and its own id, such as `app::Shelf::put<u32,String>`. With `name = ".."`, the types follow that name. The id
+/// spells a type as the list does, but without the modules of the standard library.
+///
+/// A local method of an actor needs no list. It may also have const parameters, and take any `impl Trait`. In a caller's turbofish, each
+/// `impl Trait` then needs a `_` at the end. In a protocol, a local method needs lists too, and takes a closure in a `Box`.
+///
+/// - Calls need `Send + 'static` of each type parameter, and `Clone` of one that is borrowed. You need not write these bounds.
+/// - If a method returns `T`, its caller gets that as the value, even if `T` stands for a `Result`.
+/// - A call has to name a listed type. So one generic function cannot pass its `T` on to such a method, except through a trait of yours
+///   that makes the call for each type.
+/// - Wrap a listed type with a lifetime or a `dyn` in a struct of your own, if its method is in a protocol or takes an `impl Trait`.
+///   Otherwise rustc cannot prove that the caller's future is `Send`, and reports an implementation that is "not general enough".
 ///
 /// # Protocols
 /// On a trait, the attribute makes all methods callable through an `ActorRef<dyn Trait>`. An actor implements the trait
@@ -165,8 +182,8 @@ use proc_macro::TokenStream;
 /// # Constructors
 /// `#[distributed(spawn)]` marks a constructor: a function without `self`, `async` or not, that returns `Self` or
 /// `Result<Self, E>`. For `fn create(..)`, the macro generates `Actor::spawn_create(..)`. It returns a `Spawn`, which
-/// can start the actor on any node. Impls with generic parameters cannot have constructors, because a constructor is
-/// found by its name.
+/// can start the actor on any node. A constructor is found by its name. So in a generic impl, it lists the types for
+/// the impl's parameters too: `#[distributed(spawn, for T in [u32, String])]`.
 ///
 /// # Results of posts
 /// `#[on_reply]` marks a method of an entity whose last parameter takes the result of a posted call. For

@@ -5,7 +5,10 @@
 use proc_macro2::{Span, TokenStream};
 use syn::{Attribute, GenericParam, Generics, Ident, Lifetime, LitStr, Path, Type, Visibility};
 
-use crate::shape::BorrowShape;
+use crate::{
+    method_generics::{ListedInstance, MethodGenerics, TypeList},
+    shape::BorrowShape,
+};
 
 /// An own impl, a further impl, or a protocol: a trait under `#[distributed_actor]`.
 pub(crate) struct Actor {
@@ -31,6 +34,11 @@ pub(crate) struct Actor {
 }
 
 impl Actor {
+    /// Returns `true` if this impl lets the method run while others are pending.
+    pub(crate) fn interleaves(&self, method: &Method) -> bool {
+        self.options.reentrant.is_some() && matches!(method.receiver, SelfParameter::Shared(_))
+    }
+
     /// Returns the parameters in which the instances of a protocol differ: all but its lifetime and its actor system.
     ///
     /// `Subscriber<u8>` is an instance of `Subscriber<E>`. An impl has no such parameters.
@@ -129,6 +137,7 @@ pub(crate) struct Method {
     pub(crate) receiver: SelfParameter,
     pub(crate) arguments: Vec<Argument>,
     pub(crate) lifetimes: Vec<Lifetime>,
+    pub(crate) generics: MethodGenerics,
     /// The type of the reply, in its owned form. `None` if the signature declares no return type.
     pub(crate) result: Option<Type>,
     /// The shape of the declared return type, if that borrows, as `&'static str` does.
@@ -157,6 +166,8 @@ pub(crate) struct MethodOptions {
     pub(crate) result: bool,
     /// `true` for a constructor.
     pub(crate) spawn: bool,
+    /// Each `for T in [..]`.
+    pub(crate) lists: Vec<TypeList>,
 }
 
 /// The `self` parameter of a method.
@@ -202,6 +213,25 @@ impl Method {
             Argument::Value(parameter) => Some(&**parameter),
             Argument::Context(_) => None,
         })
+    }
+
+    /// Returns `true` if the method has generic parameters of its own, or is a constructor that lists those of its impl.
+    pub(crate) fn is_generic(&self) -> bool {
+        self.has_lists() || !self.generics.declared.params.is_empty()
+    }
+
+    /// Returns `true` for a generic local method without lists.
+    pub(crate) fn takes_any_types(&self) -> bool {
+        self.is_generic() && !self.has_lists()
+    }
+
+    pub(crate) fn has_lists(&self) -> bool {
+        !self.options.lists.is_empty()
+    }
+
+    /// Returns the method's entries in the tables. A method without lists has one.
+    pub(crate) fn instances(&self) -> Vec<ListedInstance<'_>> {
+        ListedInstance::all(&self.options.lists)
     }
 
     pub(crate) fn uses_context(&self) -> bool {

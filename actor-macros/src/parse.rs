@@ -12,6 +12,7 @@ use crate::{
     check,
     diagnostics::Errors,
     hook::{self, FoundHook},
+    method_generics::{MethodGenerics, Signatures},
     model::{Actor, ActorOptions, Argument, Hook, Implementation, Method, MethodOptions, Parameter, SelfParameter},
     shape::{self, BorrowShape, Spelling, UsedAs},
     tokens,
@@ -29,6 +30,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     let mut reply_methods = Vec::new();
     let mut undistributed = Vec::new();
     let outer = &item.attrs;
+    let generics = &item.generics;
     for item in &mut item.items {
         if let ImplItem::Fn(function) = item
             && function.sig.receiver().is_some()
@@ -49,7 +51,14 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
                 FoundHook::Hook(hook) => hooks.push(hook),
                 FoundHook::Invalid => {}
                 FoundHook::None => {
-                    let read = method(&mut function.attrs, &function.vis, &mut function.sig, DeclaredIn::Impl, errors);
+                    let read = method(
+                        &mut function.attrs,
+                        &function.vis,
+                        &mut function.sig,
+                        DeclaredIn::Impl,
+                        generics,
+                        errors,
+                    );
                     let Some(mut method) = read else { continue };
                     if method.options.spawn {
                         constructors.push(method);
@@ -73,7 +82,6 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     check::timeouts(&item.generics, check::SelfType::Actor, &mut methods, errors);
     check::names(&mut methods, errors);
     check::names(&mut constructors, errors);
-    check::constructors_of(&item.generics, &mut constructors, errors);
     let ident = check::header(item, errors);
     // Under `#[cfg]`, a name may occur both with and without the attribute. The proxy can have it only once.
     undistributed.retain(|name| methods.iter().all(|method: &Method| method.ident != *name));
@@ -115,7 +123,14 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
             // Reported above, once for the whole trait.
             TraitItem::Fn(function) if check::is_of_async_trait(&function.sig) => {}
             TraitItem::Fn(function) => {
-                let read = method(&mut function.attrs, &item.vis, &mut function.sig, DeclaredIn::Protocol, errors);
+                let read = method(
+                    &mut function.attrs,
+                    &item.vis,
+                    &mut function.sig,
+                    DeclaredIn::Protocol,
+                    &item.generics,
+                    errors,
+                );
                 methods.extend(read);
             }
             other => {
@@ -246,12 +261,13 @@ enum DeclaredIn {
 }
 
 /// Reads one method or constructor, and removes this macro's own attributes from it. Returns `None` if it is not
-/// distributed, or is invalid.
+/// distributed, or is invalid. `outer` has the generics of its impl or protocol.
 fn method(
     attributes: &mut Vec<Attribute>,
     visibility: &Visibility,
     signature: &mut Signature,
     declared_in: DeclaredIn,
+    outer: &Generics,
     errors: &mut Errors,
 ) -> Option<Method> {
     let of_protocol = declared_in == DeclaredIn::Protocol;
@@ -265,8 +281,6 @@ fn method(
         return None;
     }
     let before = errors.count();
-    // The checks and the model see one spelling of each signature. The user's function stays as it was written.
-    let signature = &as_async(shape::with_impl_traits(signature));
     for second in marks.iter().skip(1) {
         let name = attr::name_of_mark(second);
         if attr::is(&marks[0], name) {
@@ -275,11 +289,24 @@ fn method(
             errors.at(second, "a method is either `#[distributed]` or `#[local]`: keep one");
         }
     }
-    let options = marks.first().map_or_else(MethodOptions::default, |mark| attr::method_options(mark, errors));
+    let mut options = marks.first().map_or_else(MethodOptions::default, |mark| attr::method_options(mark, errors));
+    let takes_any_type = options.local && !of_protocol && options.lists.is_empty();
+    let written = &signature.generics;
+    let signature = as_async(signature.clone());
+    let signatures = if takes_any_type {
+        Signatures::with_any_types(signature)
+    } else {
+        Signatures::with_lists(signature, &options.lists)
+    };
+    let signature = &signatures.of_call;
+    // An invalid option may be the list that would be reported as missing.
+    if errors.count() == before && !takes_any_type {
+        check::generics::lists(signature, &options, outer, errors);
+    }
     if options.spawn && of_protocol {
         errors.at(&marks[0], "a protocol cannot have constructors: put this into the actor's own impl");
     } else if options.spawn {
-        check::constructor(signature, &contexts, errors);
+        check::constructor(signature, &options.lists, &contexts, errors);
     } else {
         let kind = if options.local { attr::LOCAL } else { attr::DISTRIBUTED };
         check::method(signature, &contexts, kind, errors);
@@ -287,6 +314,9 @@ fn method(
     if errors.count() > before {
         return None;
     }
+    // An id has the types in the order of their parameters, whatever the order of the options.
+    let parameters = [outer, written].map(tokens::parameter_names).concat();
+    options.lists.sort_by_key(|list| parameters.iter().position(|name| *name == list.parameter));
     let declared = match &signature.output {
         ReturnType::Default => None,
         ReturnType::Type(_, ty) => Some(&**ty),
@@ -313,8 +343,9 @@ fn method(
         asynchronous: signature.asyncness.map(|keyword| keyword.span),
         may_await: true,
         receiver: signature.receiver().map_or(SelfParameter::None, receiver),
-        arguments: arguments(signature, &contexts),
+        arguments: arguments(&signatures, &contexts),
         lifetimes: lifetimes(signature),
+        generics: MethodGenerics::of(written, &signatures),
         result,
         returned,
         delegates: delegated.is_some(),
@@ -336,12 +367,16 @@ fn reply_method(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method
         errors.at(other, "a method under `#[on_reply]` takes only the results of posts: write another method for this");
     }
     let contexts = attr::take_contexts(sig);
-    let sig = &shape::with_impl_traits(sig);
+    let signatures = Signatures::with_lists(sig.clone(), &[]);
+    let sig = &signatures.of_call;
+    for parameter in tokens::parameter_names(&sig.generics) {
+        errors.at(parameter, "a method under `#[on_reply]` cannot be generic: write one method for each type");
+    }
     check::method(sig, &contexts, attr::DISTRIBUTED, errors);
     if let ReturnType::Type(_, ty) = &sig.output {
         errors.at(ty, "a method under `#[on_reply]` returns nothing: remove the return type");
     }
-    let mut arguments = arguments(sig, &contexts);
+    let mut arguments = arguments(&signatures, &contexts);
     let Some(Argument::Value(result)) = arguments.pop() else {
         errors.at(&sig.ident, "the last parameter of a method under `#[on_reply]` is the result of the post: add it");
         return None;
@@ -362,6 +397,7 @@ fn reply_method(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method
         receiver: sig.receiver().map_or(SelfParameter::None, receiver),
         arguments,
         lifetimes: lifetimes(sig),
+        generics: MethodGenerics::default(),
         result: Some(result.ty),
         returned: None,
         delegates: false,
@@ -390,16 +426,16 @@ fn receiver(receiver: &syn::Receiver) -> SelfParameter {
 }
 
 /// Reads the inputs after `self`. `contexts` has the `#[ctx]` attribute of each input, if it has one.
-fn arguments(signature: &Signature, contexts: &[Option<Attribute>]) -> Vec<Argument> {
+fn arguments(signatures: &Signatures, contexts: &[Option<Attribute>]) -> Vec<Argument> {
     let mut typed = Vec::new();
-    for (input, context) in signature.inputs.iter().zip(contexts) {
-        if let FnArg::Typed(input) = input {
-            typed.push((input, context));
+    for (inputs, context) in signatures.of_call.inputs.iter().zip(&signatures.of_callers.inputs).zip(contexts) {
+        if let (FnArg::Typed(input), FnArg::Typed(of_callers)) = inputs {
+            typed.push((input, &*of_callers.ty, context));
         }
     }
-    let taken: Vec<_> = typed.iter().filter_map(|(input, _)| written_name(&input.pat)).cloned().collect();
+    let taken: Vec<_> = typed.iter().filter_map(|(input, ..)| written_name(&input.pat)).cloned().collect();
     let mut arguments = Vec::new();
-    for (index, (input, context)) in typed.into_iter().enumerate() {
+    for (index, (input, of_callers, context)) in typed.into_iter().enumerate() {
         let declared = &*input.ty;
         if context.is_some()
             && let Type::Reference(reference) = tokens::peeled(declared)
@@ -410,7 +446,7 @@ fn arguments(signature: &Signature, contexts: &[Option<Attribute>]) -> Vec<Argum
         let name = written_name(&input.pat).cloned().unwrap_or_else(|| free_name(index, input.pat.span(), &taken));
         let shape = BorrowShape::of(declared, UsedAs::Parameter);
         let ty = shape.owned(Spelling::Qualified, shape::position(declared));
-        arguments.push(Argument::Value(Box::new(Parameter { name, declared: declared.clone(), shape, ty })));
+        arguments.push(Argument::Value(Box::new(Parameter { name, declared: of_callers.clone(), shape, ty })));
     }
     arguments
 }

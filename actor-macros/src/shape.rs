@@ -214,10 +214,13 @@ pub(crate) fn position(ty: &Type) -> Span {
 }
 
 /// Returns the signature with `impl Into<String>` in place of a parameter `S: Into<String>`, and likewise for the other
-/// bounds that have a shape.
-pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
+/// bounds that have a shape. A parameter that is `listed` stays as it is.
+pub(crate) fn with_impl_traits(signature: &Signature, listed: &[&Ident]) -> Signature {
     let mut signature = signature.clone();
     for parameter in signature.generics.clone().type_params() {
+        if listed.contains(&&parameter.ident) {
+            continue;
+        }
         let is_about = |predicate: &WherePredicate| match predicate {
             WherePredicate::Type(it) => {
                 matches!(peeled(&it.bounded_ty), Type::Path(ty) if ty.path.is_ident(&parameter.ident))
@@ -239,17 +242,22 @@ pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
         if !is_only_in_inputs || BorrowShape::of(&replacement, UsedAs::Parameter).is_owned() {
             continue;
         }
+        let mut generics = signature.generics.clone();
+        let is_other = |other: &GenericParam| !matches!(other, GenericParam::Type(it) if it.ident == parameter.ident);
+        generics.params = generics.params.iter().filter(|other| is_other(other)).cloned().collect();
+        if let Some(clause) = &mut generics.where_clause {
+            clause.predicates = clause.predicates.iter().filter(|other| !is_about(other)).cloned().collect();
+        }
+        // The bounds of another parameter need this one's name.
+        if mentions(&generics, name) || mentions(&generics.where_clause, name) {
+            continue;
+        }
+        signature.generics = generics;
         for input in &mut signature.inputs {
             if let FnArg::Typed(input) = input {
                 ReplaceParameter { parameter: &parameter.ident, replacement: &replacement }
                     .visit_type_mut(&mut input.ty);
             }
-        }
-        let generics = &mut signature.generics;
-        let is_other = |other: &GenericParam| !matches!(other, GenericParam::Type(it) if it.ident == parameter.ident);
-        generics.params = generics.params.iter().filter(|other| is_other(other)).cloned().collect();
-        if let Some(clause) = &mut generics.where_clause {
-            clause.predicates = clause.predicates.iter().filter(|other| !is_about(other)).cloned().collect();
         }
     }
     signature

@@ -130,6 +130,29 @@ pub(crate) fn without_self(tokens: impl ToTokens, actor: &TokenStream) -> TokenS
     out
 }
 
+/// Returns `tokens` with `ty` in place of a generic parameter. `module::T` and `Iterator<T = u8>` do not name the parameter `T`.
+pub(crate) fn with_argument(tokens: TokenStream, parameter: &Ident, ty: &Type) -> TokenStream {
+    let trees: Vec<_> = tokens.into_iter().collect();
+    let is_sign = |index: usize, sign| matches!(trees.get(index), Some(TokenTree::Punct(it)) if it.as_char() == sign);
+    let is_separator = |index: usize| is_sign(index, ':') && is_sign(index + 1, ':');
+    let mut out = TokenStream::new();
+    for (index, tree) in trees.iter().enumerate() {
+        let is_other_name = index.checked_sub(2).is_some_and(is_separator) || is_sign(index + 1, '=');
+        match tree {
+            TokenTree::Ident(ident) if ident == parameter && !is_other_name => {
+                out.extend(if is_separator(index + 1) { quote!(<#ty>) } else { quote!(#ty) });
+            }
+            TokenTree::Group(group) if mentions(group.stream(), std::slice::from_ref(parameter)) => {
+                let mut replaced = Group::new(group.delimiter(), with_argument(group.stream(), parameter, ty));
+                replaced.set_span(group.span());
+                out.extend([TokenTree::from(replaced)]);
+            }
+            other => out.extend([other.clone()]),
+        }
+    }
+    out
+}
+
 /// Returns `true` if `tokens` contain one of `names`.
 pub(crate) fn mentions(tokens: impl ToTokens, names: &[Ident]) -> bool {
     tokens.into_token_stream().into_iter().any(|tree| match tree {

@@ -9,6 +9,7 @@ use crate::hash::hash_name;
 pub struct MethodInfo {
     parts: MethodParts,
     hash: u64,
+    method_with_types: &'static str,
     takes_stream: bool,
     is_cancellable: bool,
     is_local: bool,
@@ -58,6 +59,7 @@ impl MethodInfo {
         let takes_stream = has_stream(parts.parameters);
         let place = if parts.of_protocol { estimate_place(hash) } else { parts.position };
         Self {
+            method_with_types: parts.method,
             parts,
             hash,
             takes_stream,
@@ -87,6 +89,13 @@ impl MethodInfo {
     #[must_use]
     pub const fn idempotent(mut self) -> Self {
         self.is_idempotent = true;
+        self
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn listed(mut self, method_with_types: &'static str) -> Self {
+        self.method_with_types = method_with_types;
         self
     }
 
@@ -130,7 +139,7 @@ impl MethodInfo {
     }
 
     /// Returns the name that identifies the method: `crate::module::Actor::method`, or the one set by
-    /// `#[distributed(name = "..")]`.
+    /// `#[distributed(name = "..")]`. In an instance of a generic method, its types follow, as in `echo<u32>`.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         self.parts.name
@@ -169,10 +178,17 @@ impl MethodInfo {
         self.parts.actor
     }
 
-    /// Returns the method's name in the source.
+    /// Returns the method's name in the source. All instances of a generic method have the same one.
     #[must_use]
     pub const fn method(&self) -> &'static str {
         self.parts.method
+    }
+
+    /// Returns the [method](Self::method) with the types of its instance, such as `echo<u32>`. It is unique in its actor.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn method_with_types(&self) -> &'static str {
+        self.method_with_types
     }
 
     /// Returns the parameters, without the receiver and `#[ctx]` parameters.

@@ -38,6 +38,7 @@ mod protocol_instances;
 mod protocols;
 mod reentrancy;
 mod references;
+mod same_names;
 mod scheduling;
 mod short_messages;
 mod spans;

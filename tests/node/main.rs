@@ -28,6 +28,7 @@ mod default_timeouts;
 mod determinism;
 mod ends;
 mod errors;
+mod generic_methods;
 mod guests;
 mod hooks;
 mod is_alive;

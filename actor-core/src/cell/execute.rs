@@ -48,6 +48,15 @@ impl<A: DistributedActor> Entry<A> {
         Self { any, actor: PhantomData }
     }
 
+    /// Creates the entry of a local method that takes any types. `M` stands in for all of them, so it must not begin a call.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn of_stand_in<M: Method<A>>() -> Self {
+        let mut entry = Self::of::<M>();
+        entry.any.begin = None;
+        entry
+    }
+
     /// Returns the method's description. In a generic protocol, its name lacks the generic arguments.
     #[must_use]
     pub const fn info(&self) -> &'static MethodInfo {

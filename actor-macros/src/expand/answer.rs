@@ -14,8 +14,8 @@ use syn::{
 };
 
 use super::{
-    common::{Common, support},
-    instance, method,
+    common::{Common, support, unbounded},
+    method,
 };
 use crate::{attr, check, fragments, model::Implementation, tokens};
 
@@ -43,7 +43,7 @@ const PLAIN_TYPES: [&str; 13] = [
 pub(crate) fn declarations(item: &ItemTrait, common: &Common<'_>) -> TokenStream {
     let support = &common.support;
     let protocol = common.protocol();
-    let generics = instance::unbounded(&common.codec_generics);
+    let generics = unbounded(&common.codec_generics);
     let mut declarations = TokenStream::new();
     for item in &item.items {
         let TraitItem::Fn(function) = item else { continue };

@@ -114,11 +114,13 @@ fn sent_types_of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream
     vec![sent("Value"), sent("Error")]
 }
 
-/// Returns the type that a constructor's result is sent as: the id of its actor, or its error. Constructors are never
-/// generic.
+/// Returns the type that a constructor's result is sent as: the id of its actor, or its error.
 fn sent_types_of_constructor(common: &Common<'_>, constructor: &Method) -> Vec<TokenStream> {
     let declared = reply::declared(common, constructor);
     let ty = &common.ty;
+    if !common.is_concrete(quote!(#ty #declared)) {
+        return Vec::new();
+    }
     let (first, last) = result_ends(constructor);
     let support = tokens::located(common.support.clone(), first);
     let sent = Ident::new("Sent", last);

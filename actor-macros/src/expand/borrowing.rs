@@ -5,7 +5,7 @@
 
 use proc_macro2::{Ident, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
-use syn::Path;
+use syn::{GenericParam, Generics, LifetimeParam, Path};
 
 use super::common::Common;
 use crate::{
@@ -14,11 +14,11 @@ use crate::{
     tokens,
 };
 
-/// Generates three pieces of a function that takes the arguments of `method` from a caller: its generics, its
+/// Generates three pieces of a function that takes the arguments of `method` from a caller: its lifetimes, its
 /// parameters, and the tuple of their owned forms.
-pub(crate) fn caller_side(common: &Common<'_>, method: &Method) -> (TokenStream, TokenStream, TokenStream) {
-    let lifetimes = &method.lifetimes;
-    let generics = (!lifetimes.is_empty()).then(|| quote!(<#(#lifetimes),*>));
+pub(crate) fn caller_side(common: &Common<'_>, method: &Method) -> (Generics, TokenStream, TokenStream) {
+    let mut generics = Generics::default();
+    generics.params.extend(method.lifetimes.iter().cloned().map(LifetimeParam::new).map(GenericParam::Lifetime));
     let parameters = method.parameters().map(|parameter| {
         let name = &parameter.name;
         let ty = common.spelled_out(&parameter.declared);
@@ -28,7 +28,7 @@ pub(crate) fn caller_side(common: &Common<'_>, method: &Method) -> (TokenStream,
         let name = &parameter.name;
         own(common, &parameter.shape, &quote!(#name), Held::ByValue)
     });
-    (quote!(#generics), quote!(#(#parameters),*), quote!((#(#owned,)*)))
+    (generics, quote!(#(#parameters),*), quote!((#(#owned,)*)))
 }
 
 /// Generates the owned form of what `method` has returned.

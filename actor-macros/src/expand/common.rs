@@ -6,6 +6,7 @@ use syn::{GenericParam, Generics, Ident, Type, WherePredicate, spanned::Spanned}
 
 use super::numbers::{self, ImplSeries};
 use crate::{
+    method_generics::ListedInstance,
     model::{Actor, ActorOptions, CfgCondition, Method},
     tokens,
 };
@@ -157,16 +158,28 @@ impl<'a> Common<'a> {
         } else if self.instance.is_some() {
             self.marker_of(method, &quote!(#support::OnObject))
         } else {
-            MethodNames::of(method).marker.into_token_stream()
+            let marker = MethodNames::of(method).marker;
+            let (_, arguments, _) = method.generics.declared.split_for_impl();
+            quote!(#marker #arguments)
         }
+    }
+
+    /// Returns the marker that the tables have for one instance of a method.
+    pub(crate) fn marker_in_table(&self, method: &Method, instance: &ListedInstance<'_>) -> TokenStream {
+        if method.takes_any_types() {
+            return MethodNames::stand_in(method).into_token_stream();
+        }
+        let marker = self.marker(method);
+        if method.has_lists() { self.spelled_out(instance.apply(marker)) } else { marker }
     }
 
     /// Returns the marker of one variant of a protocol's method. `kind` is `OnActor` or `OnObject`, or an alias of one.
     pub(crate) fn marker_of(&self, method: &Method, kind: &TokenStream) -> TokenStream {
         let marker = MethodNames::of(method).marker;
+        let own = method.generics.names();
         match &self.instance {
-            Some(instance) => quote!(#marker<#kind, #instance>),
-            None => quote!(#marker<#kind>),
+            Some(instance) => quote!(#marker<#(#own,)* #kind, #instance>),
+            None => quote!(#marker<#(#own,)* #kind>),
         }
     }
 
@@ -230,6 +243,22 @@ impl<'a> Common<'a> {
         quote!(#ident #arguments)
     }
 
+    /// Returns the trait that has the twin of a protocol's method, with its generic arguments.
+    ///
+    /// A trait object cannot have generic methods. So each has a generic trait, whose listed instances are supertraits.
+    pub(crate) fn twin_trait(&self, method: &Method) -> TokenStream {
+        if !method.is_generic() {
+            return self.object_trait();
+        }
+        let name = self.twin_trait_name(method);
+        let arguments = [method.generics.names(), tokens::parameter_names(&self.codec_generics)].concat();
+        quote!(#name<#(#arguments),*>)
+    }
+
+    pub(crate) fn twin_trait_name(&self, method: &Method) -> Ident {
+        tokens::ident(&format!("{}_{}", self.object_name(), method.name()), method.ident.span())
+    }
+
     /// Returns the bound that the system of `actor` can encode the types of all methods. `None` if nothing is generic.
     pub(crate) fn bound(&self, actor: &TokenStream) -> Option<WherePredicate> {
         let support = &self.support;
@@ -246,8 +275,6 @@ impl<'a> Common<'a> {
 pub(crate) struct MethodNames {
     /// The marker type of the method. A protocol's trait object has a method with this name.
     pub(crate) marker: Ident,
-    /// The static with the method's `MethodInfo`.
-    pub(crate) info: Ident,
     /// The constant that is `true` if the method returns a `Result`. Its body has the method's checks.
     pub(crate) is_result: Ident,
     /// The alias `Name<T>`, which is `T` if the method's checks pass, and otherwise an error that rustc has reported.
@@ -262,11 +289,21 @@ impl MethodNames {
         let span = method.ident.span();
         Self {
             marker: tokens::ident(&format!("__{name}"), span),
-            info: tokens::ident(&format!("__{name}_info"), span),
             is_result: tokens::ident(&format!("__{name}_is_result"), span),
             checked: tokens::ident(&format!("__Checked_{name}"), span),
             form: tokens::ident(&format!("__{name}_error_form"), span),
         }
+    }
+
+    /// Returns the marker that stands in the tables for a method that takes any types.
+    pub(crate) fn stand_in(method: &Method) -> Ident {
+        tokens::ident(&format!("__StandIn_{}", method.name()), method.ident.span())
+    }
+
+    /// Returns the name of the static with the `MethodInfo` of one instance.
+    pub(crate) fn info(method: &Method, instance: &ListedInstance<'_>) -> Ident {
+        let number = if method.has_lists() { instance.index.to_string() } else { String::new() };
+        tokens::ident(&format!("__{}_info{number}", method.name()), method.ident.span())
     }
 }
 
@@ -276,12 +313,18 @@ pub(crate) fn declare_marker(common: &Common<'_>, method: &Method) -> TokenStrea
     let Method { visibility, condition, .. } = method;
     let MethodNames { marker, .. } = MethodNames::of(method);
     let support = &common.support;
-    let body = if !common.actor.is_protocol {
+    let own = unbounded(&method.generics.declared);
+    let types = own.type_params().map(|parameter| &parameter.ident);
+    let fields = quote!(#(::core::marker::PhantomData<fn(&#types)>,)*);
+    let parameters = own.params.iter();
+    let body = if common.instance.is_some() {
+        quote!(<#(#parameters,)* __Kind, __Of> { __Impossible(#fields __Kind, __Of) })
+    } else if common.actor.is_protocol {
+        quote!(<#(#parameters,)* __Kind = #support::OnObject> { __Impossible(#fields __Kind) })
+    } else if own.params.is_empty() {
         quote!({})
-    } else if common.instance.is_some() {
-        quote!(<__Kind, __Of> { __Impossible(__Kind, __Of) })
     } else {
-        quote!(<__Kind = #support::OnObject> { __Impossible(__Kind) })
+        quote!(#own { __Impossible(#fields #support::Never) })
     };
     quote!(#[doc(hidden)] #condition #visibility enum #marker #body)
 }
@@ -323,7 +366,7 @@ impl ToTokens for CfgCondition {
 }
 
 /// Returns the generics, with `Self` replaced in their bounds.
-fn without_self(generics: &Generics, ty: &TokenStream) -> Generics {
+pub(crate) fn without_self(generics: &Generics, ty: &TokenStream) -> Generics {
     let parse = || -> syn::Result<Generics> {
         let clause = generics.where_clause.to_token_stream();
         let mut replaced: Generics = syn::parse2(tokens::without_self(generics, ty))?;
@@ -331,4 +374,14 @@ fn without_self(generics: &Generics, ty: &TokenStream) -> Generics {
         Ok(replaced)
     };
     parse().unwrap_or_else(|_| generics.clone())
+}
+
+/// Returns the parameters without their bounds and defaults.
+pub(crate) fn unbounded(generics: &Generics) -> Generics {
+    let parameters = generics.params.iter().map(|parameter| match parameter {
+        GenericParam::Type(syn::TypeParam { ident, .. }) => quote!(#ident: ?::core::marker::Sized),
+        GenericParam::Const(syn::ConstParam { ident, ty, .. }) => quote!(const #ident: #ty),
+        GenericParam::Lifetime(parameter) => quote!(#parameter),
+    });
+    if generics.params.is_empty() { Generics::default() } else { syn::parse_quote!(<#(#parameters),*>) }
 }

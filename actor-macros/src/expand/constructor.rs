@@ -6,16 +6,20 @@ use quote::quote;
 
 use super::{
     assertions, borrowing,
-    common::{Common, MethodNames, declare_marker, future},
-    info, method, reply,
+    common::{Common, declare_marker, future},
+    generic_method, info, method, reply,
 };
-use crate::{attr, model::Method, tokens};
+use crate::{attr, method_generics::ListedInstance, model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
+    let common = &*generic_method::within(common, constructor);
     let Common { support, ty, .. } = common;
     let condition = &constructor.condition;
     let declaration = declare_marker(common, constructor);
-    let MethodNames { marker, info: info_name, .. } = MethodNames::of(constructor);
+    let marker = common.marker(constructor);
+    let own_info = generic_method::info(constructor);
+    let generics = generic_method::bounded(common, &common.bounded, constructor);
+    let (declared, _, bounds) = generics.split_for_impl();
     // A constructor is in no dispatch table, so its position has no meaning.
     let info = info::expand(common, &quote!(0), constructor);
     let is_result_constant = assertions::expand(common, constructor);
@@ -23,7 +27,8 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let reply = reply::reply(common, constructor);
     let constructed = quote!(<#reply as #support::Constructed<#ty>>);
     let construct = construct(common, constructor, &constructed);
-    let registration = registration(common, constructor);
+    let registrations =
+        constructor.instances().into_iter().map(|instance| registration(common, constructor, &instance));
     let spawn_function = spawn_function(common, constructor);
     quote! {
         #declaration
@@ -32,15 +37,15 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
 
         #[automatically_derived]
         #condition
-        impl #support::Constructor<#ty> for #marker {
+        impl #declared #support::Constructor<#ty> for #marker #bounds {
             type Args = #arguments;
             type Error = #constructed::Error;
             type Answer = #constructed::Answer;
-            const INFO: &'static #support::MethodInfo = &#info_name;
+            const INFO: &'static #support::MethodInfo = #own_info;
             #construct
         }
 
-        #registration
+        #(#registrations)*
         #spawn_function
     }
 }
@@ -64,12 +69,12 @@ fn construct(common: &Common<'_>, constructor: &Method, constructed: &TokenStrea
 }
 
 /// Generates the entry in the process-wide registry.
-fn registration(common: &Common<'_>, constructor: &Method) -> TokenStream {
-    let Common { support, ty, .. } = common;
+fn registration(common: &Common<'_>, constructor: &Method, instance: &ListedInstance<'_>) -> TokenStream {
+    let support = &common.support;
     let condition = &constructor.condition;
-    let name = constructor.name();
-    let MethodNames { marker, .. } = MethodNames::of(constructor);
-    let entry = tokens::ident(&format!("__{name}_entry"), constructor.ident.span());
+    let ty = instance.apply(&common.ty);
+    let marker = common.marker_in_table(constructor, instance);
+    let entry = tokens::ident(&format!("__{}_entry{}", constructor.name(), instance.index), constructor.ident.span());
     quote! {
         #condition
         static #entry: #support::ConstructorEntry<<#ty as #support::Callable>::System> =
@@ -85,16 +90,19 @@ fn spawn_function(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let Method { visibility, attributes, condition, .. } = constructor;
     let attributes = attr::repeated(attributes);
-    let MethodNames { marker, .. } = MethodNames::of(constructor);
+    let marker = common.marker(constructor);
     let function = tokens::ident(&format!("spawn_{}", constructor.name()), constructor.ident.span());
-    let (generics, parameters, arguments) = borrowing::caller_side(common, constructor);
+    let (lifetimes, parameters, arguments) = borrowing::caller_side(common, constructor);
+    let generics = generic_method::of_proxy(common, &lifetimes, constructor);
+    let (generics, _, bounds) = generics.split_for_impl();
+    let (of_impl, _, bounds_of_impl) = common.bounded.split_for_impl();
     quote! {
         #condition
-        impl #ty {
+        impl #of_impl #ty #bounds_of_impl {
             #attributes
             #visibility fn #function #generics(
                 #parameters
-            ) -> #support::Spawn<#ty, <#marker as #support::Constructor<#ty>>::Error> {
+            ) -> #support::Spawn<#ty, <#marker as #support::Constructor<#ty>>::Error> #bounds {
                 #support::Spawn::of::<#marker>(#arguments)
             }
         }

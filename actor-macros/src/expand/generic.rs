@@ -9,6 +9,7 @@ use syn::{Ident, Type, parse_quote};
 
 use super::{
     common::{Common, allow},
+    generic_method,
     reply::{self, ReturnKind},
 };
 use crate::{
@@ -77,6 +78,20 @@ fn declaration(common: &Common<'_>, name: &Ident, bounds: &[TokenStream], condit
 /// Returns the bounds of one method. Types that do not depend on the impl's generics need none: they are checked where
 /// they are written.
 fn of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
+    let generic = of_signature(&generic_method::within(common, method), method);
+    if !method.has_lists() {
+        return generic;
+    }
+    let mut bounds = Vec::new();
+    for instance in method.instances() {
+        let of_instance = generic.iter().map(|bound| instance.apply(bound));
+        add(&mut bounds, of_instance.filter(|bound| !common.is_concrete(bound)).collect());
+    }
+    bounds
+}
+
+/// Returns the bounds of a method in terms of its own generic parameters.
+fn of_signature(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     let mut bounds = Vec::new();
     if method.options.local {
         return bounds;

@@ -5,31 +5,52 @@
 
 use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote};
-use syn::{Attribute, LitStr, Meta};
+use syn::{Attribute, LitStr, Meta, Type};
 
 use super::{
     common::{Common, MethodNames},
+    generic_method,
     reply::written_result,
 };
 use crate::{
     attr,
+    method_generics::ListedInstance,
     model::{Actor, Method, SelfParameter},
     shape::{BorrowShape, Spelling},
-    tokens::{plain_name, text, without_self},
+    tokens::{self, plain_name, without_self},
 };
 
-/// Generates the method's `MethodInfo`, and its entry in the process-wide registry. Neither contains generic
-/// parameters.
+/// Generates the descriptions of a method's instances. The first one has this `position` in the table.
 pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Method) -> TokenStream {
+    let mut descriptions = generic_method::list_traits(common, method);
+    for instance in method.instances() {
+        let index = instance.index;
+        let position = if index == 0 { position.clone() } else { quote!(#position + #index) };
+        descriptions.extend(of_instance(common, &position, method, &instance));
+    }
+    descriptions
+}
+
+/// Generates one `MethodInfo`, and its entry in the process-wide registry. Neither contains generic parameters.
+fn of_instance(
+    common: &Common<'_>,
+    position: &TokenStream,
+    method: &Method,
+    instance: &ListedInstance<'_>,
+) -> TokenStream {
     let Common { support, actor, .. } = common;
     let condition = &method.condition;
-    let MethodNames { info, .. } = MethodNames::of(method);
+    let info = MethodNames::info(method, instance);
     let actor_name = plain_name(&actor.ident);
     let method_name = method.name();
-    let name = name(common, method);
+    let suffix = instance.suffix();
+    let name = name(common, method, &suffix);
+    let with_types = format!("{method_name}{suffix}");
+    let listed = if method.has_lists() { quote!(.listed(#with_types)) } else { TokenStream::new() };
+    let text = |ty: &Type| tokens::text(instance.apply(ty));
     let module = module(common);
     let plain = |shape: &BorrowShape| shape.owned(Spelling::Plain, Span::call_site());
-    let types: Vec<_> = method.parameters().map(|parameter| text(plain(&parameter.shape))).collect();
+    let types: Vec<_> = method.parameters().map(|parameter| text(&plain(&parameter.shape))).collect();
     let parameters = method.parameters().zip(&types).map(|(parameter, ty)| {
         let name = plain_name(&parameter.name);
         quote!(#support::Parameter { name: #name, ty: #ty })
@@ -102,7 +123,7 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
             is_exclusive: #is_exclusive,
             of_protocol: #of_protocol,
             position: #position,
-        }) #cancellable #local #idempotent #timeout;
+        }) #cancellable #local #idempotent #timeout #listed;
 
         #registration
     }
@@ -118,11 +139,11 @@ pub(crate) fn prefix(actor: &Actor) -> TokenStream {
 }
 
 /// Returns the method's name on the wire. It stays the same when the method moves to another impl of its actor.
-fn name(common: &Common<'_>, method: &Method) -> TokenStream {
+fn name(common: &Common<'_>, method: &Method, suffix: &str) -> TokenStream {
     let support = &common.support;
-    let rest = format!("::{}", method.name());
+    let rest = format!("::{}{suffix}", method.name());
     match (&method.options.name, common.actor.options.extend) {
-        (Some(whole), _) => quote!(#whole),
+        (Some(whole), _) => LitStr::new(&(whole.value() + suffix), whole.span()).into_token_stream(),
         (None, None) => {
             let prefix = prefix(common.actor);
             quote!(::core::concat!(#prefix, #rest))
@@ -150,11 +171,11 @@ pub(crate) fn position(common: &Common<'_>, index: usize) -> TokenStream {
     if common.actor.options.extend.is_some() { quote!(__START + #before) } else { before }
 }
 
-/// Returns the number of those methods that `#[cfg]` leaves.
+/// Returns the number of entries that `#[cfg]` leaves. A method with lists has no `#[cfg]` by now: see `conditional.rs`.
 pub(crate) fn count(methods: &[Method]) -> TokenStream {
-    let conditions = || methods.iter().map(|method| method.condition.as_ref());
-    let always = conditions().filter(Option::is_none).count();
-    let sometimes = conditions().flatten().map(|condition| {
+    let unconditional = methods.iter().filter(|method| method.condition.is_none());
+    let always: usize = unconditional.map(|method| method.instances().len()).sum();
+    let sometimes = methods.iter().filter_map(|method| method.condition.as_ref()).map(|condition| {
         let predicate = &condition.0;
         quote!(+ ::core::cfg!(#predicate) as ::core::primitive::usize)
     });

@@ -8,11 +8,10 @@
 
 use proc_macro2::TokenStream;
 use quote::quote;
-use syn::{GenericParam, Generics, parse_quote};
 
 use super::{
-    common::{Common, MethodNames},
-    table,
+    common::{Common, unbounded},
+    generic_method, table,
 };
 use crate::model::Method;
 
@@ -45,19 +44,9 @@ pub(crate) fn of_protocol(common: &Common<'_>) -> Option<TokenStream> {
 pub(crate) fn of_method(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
     let support = &common.support;
     let instance = common.instance.as_ref()?;
-    let MethodNames { info, .. } = MethodNames::of(method);
+    let info = generic_method::info(method);
     Some(quote! {
         const INSTANCE: ::core::option::Option<#support::Instance> =
-            ::core::option::Option::Some(|| #support::instance::<#instance>(__GENERIC)[#info.position()]);
+            ::core::option::Option::Some(|| #support::instance::<#instance>(__GENERIC)[#support::MethodInfo::position(#info)]);
     })
-}
-
-/// Returns the parameters without their bounds and defaults.
-pub(crate) fn unbounded(generics: &Generics) -> Generics {
-    let parameters = generics.params.iter().map(|parameter| match parameter {
-        GenericParam::Type(syn::TypeParam { ident, .. }) => quote!(#ident: ?::core::marker::Sized),
-        GenericParam::Const(syn::ConstParam { ident, ty, .. }) => quote!(const #ident: #ty),
-        GenericParam::Lifetime(parameter) => quote!(#parameter),
-    });
-    if generics.params.is_empty() { Generics::default() } else { parse_quote!(<#(#parameters),*>) }
 }

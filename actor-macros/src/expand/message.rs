@@ -7,7 +7,7 @@ use proc_macro2::TokenStream;
 use quote::quote;
 
 use super::common::{Common, MethodNames};
-use crate::model::{Method, SelfParameter};
+use crate::model::Method;
 
 /// Generates the enum, or nothing if no method has a variant.
 pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
@@ -78,6 +78,5 @@ pub(crate) fn pack(common: &Common<'_>, method: &Method) -> TokenStream {
 /// Returns `true` if a message for this method is a variant of the enum. Only an own impl without generic parameters
 /// has the enum.
 fn has_variant(common: &Common<'_>, method: &Method) -> bool {
-    let interleaves = common.actor.options.reentrant.is_some() && matches!(method.receiver, SelfParameter::Shared(_));
-    common.number.is_some() && !interleaves && !method.delegates
+    common.number.is_some() && !common.actor.interleaves(method) && !method.delegates && !method.is_generic()
 }

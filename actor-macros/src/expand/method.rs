@@ -9,18 +9,20 @@ use quote::{ToTokens, quote};
 use super::{
     assertions, borrowing,
     common::{Common, MethodNames, declare_marker, future},
-    info, instance, message, reply,
+    generic_method, info, instance, message, reply,
 };
 use crate::model::{Argument, Method, SelfParameter};
 
 pub(crate) fn expand(common: &Common<'_>, index: usize, method: &Method) -> TokenStream {
     let description = description(common, index, method);
     let implementation = implementation(common, method);
-    quote!(#description #implementation)
+    let stand_in = if method.takes_any_types() { stand_in(common, method) } else { TokenStream::new() };
+    quote!(#description #implementation #stand_in)
 }
 
 /// Generates the method's marker, its `MethodInfo` and its checks.
 pub(crate) fn description(common: &Common<'_>, index: usize, method: &Method) -> TokenStream {
+    let common = &*generic_method::within(common, method);
     let info = info::expand(common, &info::position(common, index), method);
     let marker = declare_marker(common, method);
     let checks = assertions::expand(common, method);
@@ -30,21 +32,21 @@ pub(crate) fn description(common: &Common<'_>, index: usize, method: &Method) ->
 /// Generates the code that runs the method on `common.ty`. A protocol's method has one `description`, but needs this
 /// twice: for actors of a known type, and for the trait object (`common.is_object`).
 pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStream {
+    let common = &*generic_method::within(common, method);
     let Common { support, ty, bounded, .. } = common;
     let condition = &method.condition;
-    let MethodNames { info, .. } = MethodNames::of(method);
+    let info = generic_method::info(method);
     let marker = common.marker(method);
-    let bounded = common.with_state(bounded);
+    let mut bounded = generic_method::bounded(common, &common.with_state(bounded), method);
+    if common.is_object && method.is_generic() {
+        let twin = common.twin_trait(method);
+        bounded.make_where_clause().predicates.push(syn::parse_quote!(#ty: #twin));
+    }
     let (declared, _, bounds) = bounded.split_for_impl();
     let arguments = common.arguments(method);
     let reply = reply::reply(common, method);
     let pack = message::pack(common, method);
-    let ready = method.options.when.as_ref().map(|ready| {
-        quote! {
-            const READY: ::core::option::Option<fn(&#ty) -> ::core::primitive::bool> =
-                ::core::option::Option::Some(<#ty>::#ready);
-        }
-    });
+    let ready = ready(common, method);
     // An `async fn` without an await runs like a `fn`: see `awaits.rs`.
     let mut never_waits = TokenStream::new();
     if method.asynchronous.is_some() && !method.may_await && !method.delegates {
@@ -65,7 +67,7 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
         impl #declared #support::Method<#ty> for #marker #bounds {
             type Args = #arguments;
             type Reply = #reply;
-            const INFO: &'static #support::MethodInfo = &#info;
+            const INFO: &'static #support::MethodInfo = #info;
             #instance
             #never_waits
             #ready
@@ -76,10 +78,62 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
     }
 }
 
+/// Generates the method that stands in the tables for one that takes any types. It says how calls are scheduled, and never runs.
+fn stand_in(common: &Common<'_>, method: &Method) -> TokenStream {
+    let Common { support, ty, bounded, .. } = common;
+    let condition = &method.condition;
+    let marker = MethodNames::stand_in(method);
+    let bounded = common.with_state(bounded);
+    let (declared, _, bounds) = bounded.split_for_impl();
+    let info = generic_method::info(method);
+    let ready = ready(common, method);
+    let lending = if common.actor.interleaves(method) { lending(common) } else { TokenStream::new() };
+    let invoke = signature(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
+    quote! {
+        #condition
+        enum #marker {}
+
+        #[automatically_derived]
+        #condition
+        impl #declared #support::Method<#ty> for #marker #bounds {
+            type Args = #support::LocalArguments<#support::Never>;
+            type Reply = #support::LocalReply<(), false>;
+            const INFO: &'static #support::MethodInfo = #info;
+            #ready
+            #lending
+            #invoke { ::core::future::pending() }
+        }
+    }
+}
+
+/// Generates the item with the method's `when` condition.
+fn ready(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
+    let ty = &common.ty;
+    let ready = method.options.when.as_ref()?;
+    Some(quote! {
+        const READY: ::core::option::Option<fn(&#ty) -> ::core::primitive::bool> =
+            ::core::option::Option::Some(<#ty>::#ready);
+    })
+}
+
+/// Generates the items that say that a method of a reentrant actor interleaves.
+fn lending(common: &Common<'_>) -> TokenStream {
+    let Common { support, ty, .. } = common;
+    let lend = assertions::reentrant_state(common);
+    quote! {
+        const INTERLEAVES: ::core::primitive::bool = true;
+
+        fn lend() -> ::core::option::Option<#support::LendOf<#ty>> {
+            let __lend = #lend;
+            ::core::option::Option::Some(__lend())
+        }
+    }
+}
+
 /// Generates the code that runs a method of a reentrant actor, alone or while others are pending.
 fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
-    let lend = assertions::reentrant_state(common);
+    let lending = lending(common);
     let invoke = signature(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
     let alone = if method.delegates {
         never_invoked(common, method)
@@ -89,13 +143,7 @@ fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
     let shared = shared_signature(common, method);
     let body = body(common, method);
     quote! {
-        const INTERLEAVES: ::core::primitive::bool = true;
-
-        fn lend() -> ::core::option::Option<#support::LendOf<#ty>> {
-            let __lend = #lend;
-            ::core::option::Option::Some(__lend())
-        }
-
+        #lending
         #alone
         #shared { #body }
     }
@@ -308,7 +356,7 @@ pub(crate) fn call(common: &Common<'_>, method: &Method) -> TokenStream {
     if common.is_object {
         let name = MethodNames::of(method).marker;
         let arguments = (0..method.parameters().count()).map(argument);
-        let object = common.object_trait();
+        let object = common.twin_trait(method);
         return quote!(<#ty as #object>::#name(__actor, __context #(, #arguments)*));
     }
     let actor = match method.receiver {
@@ -316,11 +364,12 @@ pub(crate) fn call(common: &Common<'_>, method: &Method) -> TokenStream {
         SelfParameter::Shared(_) | SelfParameter::Exclusive => Some(quote!(__actor)),
     };
     let arguments = actor.into_iter().chain(arguments(common, method));
+    let turbofish = &method.generics.turbofish;
     if common.actor.is_protocol {
         let protocol = common.protocol();
-        quote!(<#ty as #protocol>::#ident(#(#arguments),*))
+        quote!(<#ty as #protocol>::#ident #turbofish(#(#arguments),*))
     } else {
-        quote!(<#ty>::#ident(#(#arguments),*))
+        quote!(<#ty>::#ident #turbofish(#(#arguments),*))
     }
 }
 

@@ -17,6 +17,7 @@ mod common;
 mod constructor;
 mod extension;
 mod generic;
+mod generic_method;
 mod hooks;
 mod implementation;
 mod info;
@@ -30,6 +31,7 @@ mod protocol;
 mod proxy;
 mod reply;
 mod table;
+mod twins;
 
 use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote};

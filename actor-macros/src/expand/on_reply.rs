@@ -6,7 +6,7 @@ use quote::quote;
 use super::{
     assertions, borrowing,
     common::{Common, MethodNames, declare_marker},
-    info, method, reply,
+    generic_method, info, method, reply,
 };
 use crate::{attr, model::Method, tokens};
 
@@ -14,7 +14,8 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
     let Method { visibility, attributes, condition, .. } = method;
     let attributes = attr::repeated(attributes);
-    let MethodNames { marker, info: info_name, .. } = MethodNames::of(method);
+    let MethodNames { marker, .. } = MethodNames::of(method);
+    let own_info = generic_method::info(method);
     let (declared, _, bounds) = bounded.split_for_impl();
     // Such a method is in no dispatch table, so its position has no meaning.
     let info = info::expand(common, &quote!(0), method);
@@ -36,7 +37,7 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
         impl #declared #support::ReplyMethod<#ty> for #marker #bounds {
             type Args = #types;
             type Reply = #reply;
-            const INFO: &'static #support::MethodInfo = &#info_name;
+            const INFO: &'static #support::MethodInfo = #own_info;
 
             fn invoke<'__call>(
                 __actor: &'__call mut #ty,

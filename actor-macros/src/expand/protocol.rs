@@ -2,7 +2,7 @@
 //!
 //! An `async fn` cannot be called on a trait object. So the trait gets a hidden supertrait, in which each method has a
 //! twin that takes owned arguments and boxes its future. Every type that implements the protocol gets that supertrait,
-//! too.
+//! too: see `twins.rs`.
 //!
 //! Each method has two thunks. One runs on an actor of a known type, and calls the method. The other runs on a trait
 //! object, and calls the twin.
@@ -16,15 +16,11 @@ use syn::{
 };
 
 use super::{
-    answer, borrowing, chain,
-    common::{Common, MethodNames, allow},
-    generic, instance, method, proxy, reply, table,
+    answer, chain,
+    common::{Common, allow, unbounded},
+    generic, generic_method, instance, method, proxy, table, twins,
 };
-use crate::{
-    fragments,
-    model::{Actor, Method},
-    tokens,
-};
+use crate::{fragments, model::Actor, tokens};
 
 pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let mut common = Common::new(protocol);
@@ -32,8 +28,6 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     common.chain = supertraits.chain(&common, quote!(()));
     let support = &common.support;
     let object = common.object_trait();
-    let object_name = common.object_name();
-    let (of_object, _, object_bounds) = common.codec_generics.split_for_impl();
     item.colon_token.get_or_insert_default();
     item.supertraits.push(parse_quote!(#object));
     // The model has the valid methods, in the order of the trait. Refused ones are declared all the same, so that their
@@ -41,7 +35,15 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let mut valid = protocol.methods.iter().peekable();
     for function in functions(&mut item) {
         let uses_context = match valid.next_if(|method| method.ident == function.sig.ident) {
-            Some(method) => method.uses_context(),
+            Some(method) => {
+                function
+                    .sig
+                    .generics
+                    .make_where_clause()
+                    .predicates
+                    .extend(generic_method::shared_across_awaits(method));
+                method.uses_context()
+            }
             None => tokens::mentions(&function.sig.inputs, &[format_ident!("Context")]),
         };
         declare(function, uses_context, &common);
@@ -56,9 +58,9 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
         protocol.methods.iter().enumerate().map(|(index, method)| method::description(&common, index, method));
     let on_objects = protocol.methods.iter().map(|method| method::implementation(&any_object, method));
     let on_actors = protocol.methods.iter().map(|method| method::implementation(&implementor, method));
-    let object_signatures = protocol.methods.iter().map(|method| object_signature(&common, method));
+    let object_traits = twins::traits(&common);
     let codec = generic::codec_trait(&common);
-    let object_impl = object_impl(&implementor);
+    let object_impl = twins::impls(&implementor);
     let ident = common.protocol();
     let actor = &implementor.ty;
     let names = table::names_are_new(&common);
@@ -68,7 +70,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let probes = &supertraits.probes;
     let instance = instance::declaration(&common);
     let upcast = upcast(&common, &any_object);
-    let unbounded = instance::unbounded(&common.codec_generics);
+    let unbounded = unbounded(&common.codec_generics);
     let reachable = supertraits.reachable(&implementor);
     let answers = answer::declarations(&item, &common);
     let (declared, _, bounds) = reachable.split_for_impl();
@@ -79,12 +81,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
 
         #codec
 
-        #[doc(hidden)]
-        #condition
-        #allow
-        pub trait #object_name #of_object: ::core::marker::Send #object_bounds {
-            #(#object_signatures;)*
-        }
+        #object_traits
 
         #condition
         #allow
@@ -327,74 +324,4 @@ fn generic_over<'a>(common: &Common<'a>, ty: TokenStream, bounds: &TokenStream) 
     let mut bounded = generics.clone();
     bounded.make_where_clause().predicates.extend(common.bound(&ty));
     Common { checked: ty.clone(), ty, bounded, generics, ..common.clone() }
-}
-
-/// Generates the impl of the hidden supertrait. It asks no more of a type than the methods need, so that a type that is
-/// no actor can implement the protocol like any other trait.
-fn object_impl(implementor: &Common<'_>) -> TokenStream {
-    let Common { support, ty, system, actor, .. } = implementor;
-    let protocol = implementor.protocol();
-    let object = implementor.object_trait();
-    let uses_context = actor.methods.iter().any(Method::uses_context);
-    let is_actor = uses_context.then(|| quote!(+ #support::DistributedActor<System = #system>));
-    let mut generics = implementor.codec_generics.clone();
-    generics.params.push(parse_quote!(#ty: #protocol #is_actor));
-    let (declared, _, bounds) = generics.split_for_impl();
-    let methods = actor.methods.iter().map(|method| object_method(implementor, method));
-    quote! {
-        #[automatically_derived]
-        impl #declared #object for #ty #bounds {
-            #(#methods)*
-        }
-    }
-}
-
-/// Generates the signature of a method that can be called on a trait object.
-fn object_signature(common: &Common<'_>, method: &Method) -> TokenStream {
-    let support = &common.support;
-    let condition = &method.condition;
-    let name = MethodNames::of(method).marker;
-    let arguments = method.parameters().enumerate().map(|(index, parameter)| {
-        let name = method::argument(index);
-        let ty = &parameter.ty;
-        quote!(#name: #ty)
-    });
-    let mut result = reply::declared(common, method);
-    if method.delegates {
-        result = quote!(#support::Delegated<#result>);
-    }
-    if method.asynchronous.is_some() {
-        result = quote!(#support::BoxFuture<'__call, #result>);
-    }
-    quote! {
-        #condition
-        fn #name<'__call>(
-            &'__call mut self,
-            __context: &'__call #support::ProtocolContext
-            #(, #arguments)*
-        ) -> #result
-    }
-}
-
-/// Generates the twin of a method in the hidden supertrait, which lends the arguments and calls the method.
-fn object_method(implementor: &Common<'_>, method: &Method) -> TokenStream {
-    let Common { support, ty, .. } = implementor;
-    let signature = object_signature(implementor, method);
-    let call = method::call(implementor, method);
-    let context = method.uses_context().then(|| quote!(let __context = #support::own_context::<#ty>(__context);));
-    let lent = method::lent(implementor, method);
-    let wait = method::wait(method);
-    let returned = borrowing::returned(implementor, method, &quote!(#call #wait));
-    let run = match method.asynchronous {
-        None => quote!(#lent #returned),
-        Some(_) if lent.is_empty() && method.returned.is_none() => quote!(::std::boxed::Box::pin(#call)),
-        Some(_) => quote!(::std::boxed::Box::pin(async move { #lent #returned })),
-    };
-    quote! {
-        #signature {
-            let __actor = self;
-            #context
-            #run
-        }
-    }
 }

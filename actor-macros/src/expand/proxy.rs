@@ -1,13 +1,13 @@
 //! Expands the proxy: the type that an `ActorRef` derefs to.
 
 use proc_macro2::{Ident, TokenStream};
-use quote::{ToTokens, quote};
-use syn::{GenericParam, Generics, parse_quote};
+use quote::quote;
+use syn::{Generics, WherePredicate, parse_quote};
 
 use super::{
     borrowing, chain,
     common::{Common, allow},
-    instance, message, numbers, table,
+    generic_method, instance, message, numbers, table,
 };
 use crate::{attr, model::Method, tokens};
 
@@ -98,21 +98,23 @@ fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
     let message = message::name(common);
     let called = table::called(common);
     let instance = instance::of_protocol(common);
-    // rustc takes an impl for the chosen type to be public, and the actor or its system may be private.
-    let name_of = |name: TokenStream, ty: &TokenStream| {
-        if common.may_be_second_impl() {
-            numbers::public_name(support, &name, ty)
-        } else {
-            (TokenStream::new(), ty.clone())
+    let mut names = TokenStream::new();
+    let mut system = common.system.clone();
+    let mut context = common.context.clone();
+    // rustc takes an impl for the chosen type to be public, and the actor or its system may be private. Only they get such a
+    // name: one for the whole context overflows (E0275) in an impl for `ActorRef<Actor>` that has an `async fn`.
+    if common.may_be_second_impl() {
+        let (declaration, actor) = numbers::public_name(support, &quote!(__Owner), implementor);
+        names.extend(declaration);
+        context = quote!(#support::Context<#actor>);
+        if common.actor.options.system.is_some() {
+            let (declaration, name) = numbers::public_name(support, &quote!(__System), &system);
+            names.extend(declaration);
+            system = name;
         }
-    };
-    let (system_name, system) = name_of(quote!(__System), &common.system);
-    let context =
-        if common.may_be_second_impl() { quote!(#support::Context<#implementor>) } else { common.context.clone() };
-    let (context_name, context) = name_of(quote!(__Context), &context);
+    }
     quote! {
-        #system_name
-        #context_name
+        #names
 
         #[automatically_derived]
         impl #declared #support::Callable for #implementor #bounds {
@@ -137,36 +139,39 @@ pub(crate) fn method(
     target: &TokenStream,
     called: Option<&TokenStream>,
 ) -> TokenStream {
+    let common = &*generic_method::within(common, method);
     let support = &common.support;
     let Method { visibility, attributes, condition, .. } = method;
     let attributes = attr::repeated(attributes);
     let ident = tokens::repeated_ident(&method.ident);
-    let (mut generics, parameters, tuple) = borrowing::caller_side(common, method);
+    let (lifetimes, parameters, tuple) = borrowing::caller_side(common, method);
     let arguments = common.arguments_value(method, tuple);
     let ty = called.unwrap_or(&common.ty);
     let marker = match called {
         None => common.marker(method),
         Some(called) => common.marker_of(method, &quote!(#support::KindOf<#called>)),
     };
-    let mut bounds = TokenStream::new();
-    if let Some(called) = called {
+    let mut generics = Generics::default();
+    let mut predicates: Vec<WherePredicate> = Vec::new();
+    if called.is_some() || (common.is_object && method.is_generic()) {
         let types = method.parameters().map(|parameter| &parameter.ty);
         let types = common.arguments_type(method, quote!((#(#types,)*)));
-        bounds = quote!(where #marker: #support::Method<#called, Args = #types>);
-        if common.instance.is_some() {
-            let system = &common.system;
-            let mut own = common.codec_generics.clone();
-            own.params.extend(method.lifetimes.iter().map(|lifetime| -> GenericParam { parse_quote!(#lifetime) }));
-            let predicates = own.where_clause.iter().flat_map(|clause| &clause.predicates);
-            bounds.extend(quote!(, #called: #support::Callable<System = #system> #(, #predicates)*));
-            let (declared, _, _) = own.split_for_impl();
-            generics = declared.into_token_stream();
-        }
+        predicates.push(parse_quote!(#marker: #support::Method<#ty, Args = #types>));
     }
+    if called.is_some() && common.instance.is_some() {
+        let system = &common.system;
+        generics = common.codec_generics.clone();
+        predicates.push(parse_quote!(#ty: #support::Callable<System = #system>));
+    }
+    generics.params.extend(lifetimes.params);
+    let mut generics = generic_method::of_proxy(common, &generics, method);
+    generics.make_where_clause().predicates.extend(predicates);
+    let (generics, _, bounds) = generics.split_for_impl();
+    let returned = generic_method::opaque_marker(common, method).unwrap_or_else(|| marker.clone());
     quote! {
         #attributes
         #condition
-        #visibility fn #ident #generics(&self, #parameters) -> #support::Call<'_, #marker, #ty> #bounds {
+        #visibility fn #ident #generics(&self, #parameters) -> #support::Call<'_, #returned, #ty> #bounds {
             #target.call::<#marker>(#arguments)
         }
     }

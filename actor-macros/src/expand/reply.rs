@@ -5,7 +5,7 @@
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
-use syn::{GenericArgument, PathArguments, Type, TypeParamBound, WherePredicate, parse_quote};
+use syn::{GenericArgument, Generics, PathArguments, Type, TypeParamBound, WherePredicate, parse_quote};
 
 use super::common::{Common, MethodNames};
 use crate::{model::Method, tokens};
@@ -69,7 +69,7 @@ pub(crate) fn probe(common: &Common<'_>, ty: impl ToTokens) -> TokenStream {
 /// Generates the number of the form in which the method's error travels. With 0, it travels as it is, or there is none.
 pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, system, actor, .. } = common;
-    let Some(result) = method.result.as_ref().and_then(|result| with_same_error(common, result)) else {
+    let Some(result) = with_same_error(common, method) else {
         return quote!(0);
     };
     if method.options.local {
@@ -86,11 +86,12 @@ pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
 
 /// Returns `false` if the method's error travels as it is, whatever its type.
 pub(crate) fn may_convert(common: &Common<'_>, method: &Method) -> bool {
-    method.result.as_ref().and_then(|result| with_same_error(common, result)).is_some()
+    with_same_error(common, method).is_some()
 }
 
 /// Returns a type without generic parameters whose error has the same form. A constant can ask only about such a type.
-fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
+fn with_same_error(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
+    let result = method.result.as_ref()?;
     let support = &common.support;
     let concrete = |ty: &Type| {
         let ty = common.spelled_out(ty);
@@ -123,7 +124,10 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
         return Some(quote!(::core::result::Result<(), #error>));
     }
     // What remains is an alias such as `io::Result<T>`, whose error only the compiler knows.
-    if !tokens::is_named(result, "Result") || may_project(common, result) {
+    if !tokens::is_named(result, "Result")
+        || may_project(&common.generics, result)
+        || may_project(&method.generics.declared, result)
+    {
         return None;
     }
     // With the lifetime, rustc does not check the alias's bounds on the stand-in.
@@ -135,7 +139,7 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
 /// Returns `true` if an alias of `Result` may name an associated type of its argument, such as `T::Error`, which a
 /// stand-in does not have. That is assumed if the alias is not from a well-known module, and the argument has a bound
 /// that is not well known.
-fn may_project(common: &Common<'_>, alias: &Type) -> bool {
+fn may_project(generics: &Generics, alias: &Type) -> bool {
     const PLAIN_MODULES: [&str; 4] = ["anyhow", "color_eyre", "eyre", "io"];
     const PLAIN_TRAITS: [&str; 19] = [
         "Clone",
@@ -164,8 +168,8 @@ fn may_project(common: &Common<'_>, alias: &Type) -> bool {
     if path.path.segments.iter().any(|segment| PLAIN_MODULES.iter().any(|name| segment.ident == name)) {
         return false;
     }
-    let declared = common.generics.type_params().filter(|parameter| argument.path.is_ident(&parameter.ident));
-    let predicates = common.generics.where_clause.iter().flat_map(|clause| &clause.predicates);
+    let declared = generics.type_params().filter(|parameter| argument.path.is_ident(&parameter.ident));
+    let predicates = generics.where_clause.iter().flat_map(|clause| &clause.predicates);
     let in_where_clause = predicates.filter_map(|predicate| match predicate {
         WherePredicate::Type(it) if tokens::text(&it.bounded_ty) == tokens::text(argument) => Some(&it.bounds),
         _ => None,

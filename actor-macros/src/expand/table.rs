@@ -12,7 +12,7 @@ use super::{
     common::{Common, MethodNames},
     hooks, info, on_reply,
 };
-use crate::{model::Method, tokens};
+use crate::{method_generics::ListedInstance, model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     let Common { support, implementor, bounded, generics, first_part, .. } = common;
@@ -97,9 +97,10 @@ fn is_extensible(common: &Common<'_>) -> bool {
 /// Generates the table `METHODS`.
 pub(crate) fn entries(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, .. } = common;
-    joined(common, &quote!(METHODS), |method| {
-        let marker = common.marker(method);
-        quote!(#support::Entry::<#checked>::of::<#marker>())
+    joined(common, &quote!(METHODS), |method, instance| {
+        let marker = common.marker_in_table(method, instance);
+        let create = if method.takes_any_types() { quote!(of_stand_in) } else { quote!(of) };
+        quote!(#support::Entry::<#checked>::#create::<#marker>())
     })
 }
 
@@ -107,29 +108,42 @@ pub(crate) fn entries(common: &Common<'_>) -> TokenStream {
 pub(crate) fn forwards(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, .. } = common;
     let actor = if common.is_object { &quote!(Self) } else { checked };
-    joined(common, &quote!(FORWARDS), |method| {
-        let marker = common.marker(method);
+    joined(common, &quote!(FORWARDS), |method, instance| {
+        let marker = common.marker_in_table(method, instance);
         quote!(#support::Forward::<#actor>::of::<#marker>())
     })
 }
 
 /// Generates the table `CALLED`.
 pub(crate) fn called(common: &Common<'_>) -> TokenStream {
-    joined(common, &quote!(CALLED), |method| {
-        let info = MethodNames::of(method).info;
+    joined(common, &quote!(CALLED), |method, instance| {
+        let info = MethodNames::info(method, instance);
         quote!(&#info)
     })
 }
 
 /// Generates a table with one `item` for each method, followed by the `table` of that name of the [`later`] impls.
-fn joined(common: &Common<'_>, table: &TokenStream, item: impl Fn(&Method) -> TokenStream) -> TokenStream {
-    let items = common.actor.methods.iter().map(|method| {
+fn joined(
+    common: &Common<'_>,
+    table: &TokenStream,
+    item: impl Fn(&Method, &ListedInstance<'_>) -> TokenStream,
+) -> TokenStream {
+    let items = rows(common).map(|(method, instance)| {
         let condition = &method.condition;
-        let item = item(method);
+        let item = item(method, &instance);
         quote!(#condition #item)
     });
     let own = quote!(&[#(#items),*]);
     if is_extensible(common) { quote!(const { &__JoinedTable::new(#own, __LaterImpls::#table) }.items()) } else { own }
+}
+
+/// Returns each instance of each method, in the order of the tables.
+fn rows<'a>(common: &Common<'a>) -> impl Iterator<Item = (&'a Method, ListedInstance<'a>)> {
+    common
+        .actor
+        .methods
+        .iter()
+        .flat_map(|method| method.instances().into_iter().map(move |instance| (method, instance)))
 }
 
 /// Generates the list by which calls are passed on to an actor on another node, without its type.
@@ -156,18 +170,18 @@ pub(crate) fn method_list(common: &Common<'_>) -> TokenStream {
 /// Generates one assertion for each method but the first, so that rustc reports a duplicate name at the method that
 /// repeats it.
 pub(crate) fn names_are_new(common: &Common<'_>) -> TokenStream {
-    let Common { support, actor, .. } = common;
-    if actor.methods.len() < 2 {
+    let support = &common.support;
+    if rows(common).count() < 2 {
         return TokenStream::new();
     }
-    let hashes = actor.methods.iter().map(|method| {
+    let hashes = rows(common).map(|(method, instance)| {
         let condition = &method.condition;
-        let MethodNames { info, .. } = MethodNames::of(method);
+        let info = MethodNames::info(method, &instance);
         quote!(#condition #info.hash())
     });
-    let assertions = actor.methods.iter().skip(1).map(|method| {
+    let assertions = rows(common).skip(1).map(|(method, instance)| {
         let condition = &method.condition;
-        let MethodNames { mut info, .. } = MethodNames::of(method);
+        let mut info = MethodNames::info(method, &instance);
         let user_span = method.options.name.as_ref().map_or_else(|| method.ident.span(), syn::LitStr::span);
         info.set_span(user_span);
         let support = tokens::located(support.clone(), user_span);

@@ -147,16 +147,43 @@ fn qualifiers_and_generics_are_refused() {
         ("const fn hello(&self)", "a distributed method cannot be `const`: remove the keyword"),
         ("unsafe fn hello(&self)", "a distributed method cannot be `unsafe`: remove the keyword"),
         ("extern \"C\" fn hello(&self)", "a distributed method cannot be `extern`: remove the keyword"),
-        ("fn hello<T>(&self)", "a distributed method cannot be generic yet: write a type instead of `T`"),
-        ("fn hello<const N: u8>(&self)", "a distributed method cannot be generic yet: write a value instead of `N`"),
+        (
+            "fn hello<T>(&self)",
+            "another node must know the types for `T`: list them, as in `#[distributed(for T in [u32, String])]`",
+        ),
+        ("fn hello<const N: u8>(&self)", "only types can be listed: write a value instead of `N`"),
         (
             "fn hello<S: Into<String>>(&self, name: S) -> S",
-            "a distributed method cannot be generic yet: write a type instead of `S`",
+            "another node must know the types for `S`: list them, as in `#[distributed(for S in [u32, String])]`",
         ),
         ("fn hello(&self) where u8: Copy", "a distributed method cannot have bounds of its own: put them on the impl"),
     ] {
         assert_eq!(error_of(signature), said);
     }
+}
+
+#[test]
+fn each_mistake_in_a_list_is_one_error() {
+    for (method, said) in [
+        ("#[distributed(for T in u8)] fn a<T>(&self)", "`for` takes a type parameter and a list"),
+        ("#[distributed(for T in [1])] fn a<T>(&self)", "`for` takes a type parameter and a list"),
+        ("#[distributed(for T in [])] fn a<T>(&self)", "the list is empty"),
+        ("#[distributed(for T in [u8])] fn a(&self)", "`T` is not a type parameter of `a`"),
+        ("#[distributed(for T in [u8])] fn a<T, U>(&self)", "another node must know the types for `U`"),
+        ("#[distributed(for T in [u8], for T in [i8])] fn a<T>(&self)", "`T` has two lists"),
+        ("#[distributed(for T in [String, std::string::String])] fn a<T>(&self)", "`String` is listed twice"),
+        ("#[distributed(for T in [Vec<T>])] fn a<T>(&self)", "a listed type becomes a part of the method's id"),
+        ("#[distributed(for T in [&str])] fn a<T>(&self)", "a listed type cannot borrow"),
+        ("#[distributed(for T in [u8], timeout = T::TIME)] fn a<T>(&self)", "a method has one `timeout`"),
+        ("#[local(for T in [u8])] fn a<T, U>(&self)", "`U` has no list"),
+        ("#[local] fn a<'x>(&'x self, read: impl Fn(&'x u8))", "a call owns its arguments"),
+        ("#[on_reply] fn a<T>(&mut self, result: T)", "a method under `#[on_reply]` cannot be generic"),
+    ] {
+        let found = errors_of(&format!("{method} {{}}"));
+        assert!(matches!(&found[..], [only] if only.starts_with(said)), "{method}: {found:?}");
+    }
+    let in_protocol = "a protocol must know the types for `T`: list them, as in `#[local(for T in [u32, String])]`";
+    assert_eq!(errors("", "trait Clock { #[local] fn a<T>(&self); }"), [in_protocol]);
 }
 
 #[test]
@@ -179,7 +206,8 @@ fn constructors_make_their_actor_of_what_can_be_sent() {
     assert_eq!(errors_of("#[distributed(spawn = 1)] fn make() -> Self {}"), [flag]);
     // A constructor may have the name of an `ActorRef` method, because it is not called through a reference.
     assert!(errors_of("#[distributed(spawn)] fn stop(#[ctx] ctx: &Context<Self>, a: u8) -> Made<Self> {}").is_empty());
-    let generic = "a constructor cannot be generic over `T`: put it into the impl of one type";
+    let generic =
+        "another node must know the types for `T`: list them, as in `#[distributed(spawn, for T in [u32, String])]`";
     let item = "impl<T> Cache<T> { #[distributed(spawn)] fn make() -> Self {} #[distributed] fn get(&self) {} }";
     assert_eq!(errors("", item), [generic]);
 }
@@ -299,7 +327,7 @@ fn options_are_known_given_once_and_of_their_kind() {
     {
         assert!(errors(options, item).is_empty(), "{options}");
     }
-    let known = "`#[distributed]` takes `name = \"..\"`, `complete`, `cancellable`, `urgent`, `idempotent`, `timeout = duration`, `when = method`, `result` and `spawn`";
+    let known = "`#[distributed]` takes `name = \"..\"`, `complete`, `cancellable`, `urgent`, `idempotent`, `timeout = duration`, `when = method`, `for T in [..]`, `result` and `spawn`";
     let duration = "`timeout` takes a constant `Duration`: `timeout = Duration::from_secs(60)`";
     for (options, said) in [
         ("(started)", format!("unknown option `started`: {known}")),
@@ -424,8 +452,7 @@ fn a_local_method_may_pass_what_is_static_and_has_no_name_on_the_wire() {
     ] {
         assert_eq!(errors_of(&format!("#[local(urgent, complete)] {signature} {{}}")), [""; 0]);
     }
-    let options =
-        "`#[local]` takes `complete`, `cancellable`, `urgent`, `timeout = duration`, `when = method` and `result`";
+    let options = "`#[local]` takes `complete`, `cancellable`, `urgent`, `timeout = duration`, `when = method`, `for T in [..]` and `result`";
     for (method, said) in [
         ("#[local(name = \"b\")] fn a(&self)", &*format!("unknown option `name`: {options}")),
         ("#[local(spawn)] fn a(&self)", &format!("unknown option `spawn`: {options}")),
@@ -438,7 +465,7 @@ fn a_local_method_may_pass_what_is_static_and_has_no_name_on_the_wire() {
             "a trait object cannot be lent to a call: put it into a `Box` or an `Arc`",
         ),
         (
-            "#[local] fn a(&self, run: impl FnOnce())",
+            "#[local] fn a(&self) -> impl FnOnce()",
             "a call needs one known type: write it instead of `impl Trait`, or `Box<dyn Trait + Send>`",
         ),
     ] {

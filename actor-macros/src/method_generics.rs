@@ -1,0 +1,192 @@
+//! The generic parameters of a method, and the types that `for T in [..]` lists for them.
+
+use proc_macro2::TokenStream;
+use quote::{ToTokens, quote};
+use syn::{
+    FnArg, GenericParam, Generics, Ident, Signature, Type, WherePredicate, parse_quote,
+    visit_mut::{self, VisitMut},
+};
+
+use crate::{
+    shape::{BorrowShape, UsedAs, with_impl_traits},
+    tokens,
+};
+
+/// The type and const parameters of a method.
+#[derive(Default)]
+pub(crate) struct MethodGenerics {
+    /// The parameters on which the type of a call depends, with their bounds.
+    pub(crate) declared: Generics,
+    /// The parameters of the proxy's function, which also has those like `S: Into<String>`.
+    pub(crate) of_callers: Generics,
+    /// The generic arguments with which the user's function is called, such as `::<T, _>`.
+    pub(crate) turbofish: TokenStream,
+}
+
+impl MethodGenerics {
+    /// Takes the generics as the user has `written` them, and those of the two [`Signatures`].
+    pub(crate) fn of(written: &Generics, signatures: &Signatures) -> Self {
+        let declared = without_lifetimes(&signatures.of_call.generics);
+        let of_callers = without_lifetimes(&signatures.of_callers.generics);
+        let names = tokens::parameter_names(&declared);
+        let argument = |name: Ident| if names.contains(&name) { quote!(#name) } else { quote!(_) };
+        let arguments = tokens::parameter_names(written).into_iter().map(argument);
+        let turbofish = if names.is_empty() { TokenStream::new() } else { quote!(::<#(#arguments),*>) };
+        Self { declared, of_callers, turbofish }
+    }
+
+    pub(crate) fn names(&self) -> Vec<Ident> {
+        tokens::parameter_names(&self.declared)
+    }
+}
+
+pub(crate) fn without_lifetimes(all: &Generics) -> Generics {
+    let mut generics = Generics::default();
+    generics
+        .params
+        .extend(all.params.iter().filter(|parameter| !matches!(parameter, GenericParam::Lifetime(_))).cloned());
+    for predicate in all.where_clause.iter().flat_map(|clause| &clause.predicates) {
+        if matches!(predicate, WherePredicate::Type(_)) {
+            generics.make_where_clause().predicates.push(predicate.clone());
+        }
+    }
+    generics
+}
+
+/// The option `for T in [..]`.
+pub(crate) struct TypeList {
+    pub(crate) parameter: Ident,
+    pub(crate) types: Vec<Type>,
+}
+
+/// One type from each list of a method.
+pub(crate) struct ListedInstance<'a> {
+    /// Its position among the instances of the method.
+    pub(crate) index: usize,
+    types: Vec<(&'a Ident, &'a Type)>,
+}
+
+impl<'a> ListedInstance<'a> {
+    /// Returns all combinations. The type from the last list changes fastest.
+    pub(crate) fn all(lists: &'a [TypeList]) -> Vec<Self> {
+        let mut instances = vec![Self { index: 0, types: Vec::new() }];
+        for list in lists {
+            let mut longer = Vec::new();
+            for instance in &instances {
+                for ty in &list.types {
+                    let mut types = instance.types.clone();
+                    types.push((&list.parameter, ty));
+                    longer.push(Self { index: longer.len(), types });
+                }
+            }
+            instances = longer;
+        }
+        instances
+    }
+
+    /// Returns `generic` with this instance's types in place of their parameters.
+    pub(crate) fn apply(&self, generic: impl ToTokens) -> TokenStream {
+        let mut applied = generic.into_token_stream();
+        for (parameter, ty) in &self.types {
+            applied = tokens::with_argument(applied, parameter, ty);
+        }
+        applied
+    }
+
+    /// Returns what follows the method's name in its id, such as `<u32,String>`.
+    pub(crate) fn suffix(&self) -> String {
+        if self.types.is_empty() {
+            return String::new();
+        }
+        let names: Vec<_> = self.types.iter().map(|(_, ty)| name_in_id(ty)).collect();
+        format!("<{}>", names.join(","))
+    }
+}
+
+/// Returns a listed type as it stands in an id. Nodes of all releases have to agree on this form.
+///
+/// As in the ids of generic protocols, paths have dots, so that the last `::` of an id comes before the method's name.
+pub(crate) fn name_in_id(ty: &Type) -> String {
+    let mut ty = ty.clone();
+    WithoutStandardModules.visit_type_mut(&mut ty);
+    tokens::text(ty).replace("::", ".").replace(", ", ",").replace("; ", ";")
+}
+
+/// Shortens `std::string::String` to `String`.
+struct WithoutStandardModules;
+
+impl VisitMut for WithoutStandardModules {
+    fn visit_type_path_mut(&mut self, ty: &mut syn::TypePath) {
+        visit_mut::visit_type_path_mut(self, ty);
+        if ty.qself.is_some() {
+            return;
+        }
+        let path = &mut ty.path;
+        path.leading_colon = None;
+        let is_standard =
+            path.segments.first().is_some_and(|root| ["std", "core", "alloc"].iter().any(|name| root.ident == name));
+        if is_standard {
+            path.segments = path.segments.last().cloned().into_iter().collect();
+        }
+    }
+}
+
+/// The spellings of a signature that the checks and the model see. The user's function stays as it was written.
+pub(crate) struct Signatures {
+    /// Has an `impl Trait` wherever one known type can stand for a parameter, and a named parameter elsewhere.
+    pub(crate) of_call: Signature,
+    /// Has the parameters of the proxy's function.
+    pub(crate) of_callers: Signature,
+}
+
+impl Signatures {
+    /// Reads the signature of a method whose generic parameters need lists.
+    pub(crate) fn with_lists(written: Signature, lists: &[TypeList]) -> Self {
+        let listed: Vec<_> = lists.iter().map(|list| &list.parameter).collect();
+        let of_call = with_impl_traits(&written, &listed);
+        let of_callers = if tokens::parameter_names(&of_call.generics).is_empty() && lists.is_empty() {
+            of_call.clone()
+        } else {
+            written
+        };
+        Self { of_call, of_callers }
+    }
+
+    /// Reads the signature of a local method that may take any types. The type of its call has to name each of them.
+    pub(crate) fn with_any_types(mut written: Signature) -> Self {
+        name_impl_traits(&mut written, |ty| BorrowShape::of(ty, UsedAs::Parameter).is_owned());
+        let mut signatures = Self::with_lists(written, &[]);
+        if !tokens::parameter_names(&signatures.of_call.generics).is_empty() {
+            name_impl_traits(&mut signatures.of_callers, |_| true);
+        }
+        signatures
+    }
+}
+
+/// Turns each `impl Trait` among the inputs that `needs_name` into a generic parameter.
+fn name_impl_traits(signature: &mut Signature, needs_name: fn(&Type) -> bool) {
+    for input in &mut signature.inputs {
+        if let FnArg::Typed(input) = input {
+            NameImplTraits { generics: &mut signature.generics, needs_name }.visit_type_mut(&mut input.ty);
+        }
+    }
+}
+
+struct NameImplTraits<'a> {
+    generics: &'a mut Generics,
+    needs_name: fn(&Type) -> bool,
+}
+
+impl VisitMut for NameImplTraits<'_> {
+    fn visit_type_mut(&mut self, ty: &mut Type) {
+        visit_mut::visit_type_mut(self, ty);
+        if let Type::ImplTrait(unnamed) = &*ty
+            && (self.needs_name)(ty)
+        {
+            let name = tokens::ident(&format!("__Impl{}", self.generics.params.len()), unnamed.impl_token.span);
+            let bounds = &unnamed.bounds;
+            self.generics.params.push(parse_quote!(#name: #bounds));
+            *ty = parse_quote!(#name);
+        }
+    }
+}
