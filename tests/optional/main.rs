@@ -27,6 +27,7 @@ mod execution;
 mod files;
 mod finding_entities;
 mod frozen_owner;
+mod generic_methods;
 mod group_balance;
 mod guest_entities;
 mod guest_references;
@@ -53,6 +54,7 @@ mod types;
 #[cfg(unix)]
 mod unix;
 mod user_entities;
+mod via;
 mod websocket;
 mod zoo;
 

@@ -83,7 +83,7 @@ pub(super) fn of_other_versions(method: &MethodInfo, encode: Encode<'_>) -> Vec<
 }
 
 fn hash_of(method: &MethodInfo, arguments: &[u8]) -> u64 {
-    stable_hash(&[method.actor().as_bytes(), method.method().as_bytes(), arguments])
+    stable_hash(&[method.actor().as_bytes(), method.method_with_types().as_bytes(), arguments])
 }
 
 /// Returns 64 bits of a hash that is the same in every program, and that no input can be chosen for.

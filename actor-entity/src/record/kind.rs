@@ -44,7 +44,7 @@ pub fn former_kind_of<A: DistributedActor>() -> Option<&'static str> {
 fn name_in_methods<A: DistributedActor>() -> Option<&'static str> {
     let infos = || A::METHODS.iter().map(|entry| entry.info());
     let given = infos().find_map(|info| {
-        let prefix = info.name().strip_suffix(info.method())?.strip_suffix("::")?;
+        let prefix = info.name().strip_suffix(info.method_with_types())?.strip_suffix("::")?;
         let is_default =
             prefix.strip_suffix(info.actor()).is_some_and(|rest| rest.strip_suffix("::") == Some(info.module()));
         if is_default { None } else { Some(prefix) }

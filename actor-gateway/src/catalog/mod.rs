@@ -258,8 +258,8 @@ impl Service {
     ) -> Result<Self, String> {
         let mut all: Vec<_> = actor.methods().into_iter().map(|(info, types)| (info, node.schema(types))).collect();
         // If methods share a name, the actor's own one is listed first. The sort is stable, so that one stays.
-        all.sort_by_key(|(info, _)| info.method());
-        all.dedup_by_key(|(info, _)| info.method());
+        all.sort_by_key(|(info, _)| info.method_with_types());
+        all.dedup_by_key(|(info, _)| info.method_with_types());
         let mut methods = Vec::new();
         let mut refused = Vec::new();
         if let Some(contract) = contract {
@@ -268,16 +268,16 @@ impl Service {
             let mut taken = HashSet::new();
             for (info, schema) in &all {
                 // `get_v2` and `get_v_2` would have the same name.
-                let mut rpc = pascal(info.method());
+                let mut rpc = pascal(info.method_with_types());
                 if !taken.insert(rpc.clone()) {
-                    rpc = format!("{rpc}_{}", number(info.method()));
+                    rpc = format!("{rpc}_{}", number(info.method_with_types()));
                 }
                 let package = full_name.rsplit_once('.').unwrap_or_default().0;
                 let error = format!("{package}.{}", message_name(full_name, &rpc, "Error"));
                 match Method::new(info, schema, rpc.clone(), error, is_keyed) {
                     Ok(method) => methods.push(Arc::new(method)),
                     Err(why) => {
-                        tracing::warn!(actor = name, method = info.method(), why, "not callable with gRPC");
+                        tracing::warn!(actor = name, method = info.method_with_types(), why, "not callable with gRPC");
                         refused.push((*info, rpc, why));
                     }
                 }

@@ -69,8 +69,9 @@ impl GrpcContract {
         let unknown = self.unimplemented.iter().filter(|name| service.methods().all(|rpc| rpc.name() != *name));
         whys.extend(unknown.map(|name| format!("`{name}` is left out, but the service has no such method")));
         for rpc in service.methods().filter(|rpc| self.unimplemented.iter().all(|name| name != rpc.name())) {
-            let find =
-                |style: fn(&str) -> String| methods.iter().find(|(info, _)| style(info.method()) == style(rpc.name()));
+            let find = |style: fn(&str) -> String| {
+                methods.iter().find(|(info, _)| style(info.method_with_types()) == style(rpc.name()))
+            };
             // Prefer the method whose generated name is that of the rpc. Otherwise ignore case and underscores.
             let method = find(pascal).or_else(|| find(plain)).ok_or_else(|| {
                 let name = heck::AsSnakeCase(rpc.name());

@@ -40,12 +40,12 @@ impl Endpoints {
     pub(crate) fn find(&self, node: &Node, actor: &NamedActor, name: &str, method: &str) -> Option<Arc<Endpoint>> {
         if let Some((id, endpoints)) = self.0.read().unwrap_or_else(PoisonError::into_inner).get(name)
             && *id == actor.id()
-            && let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.info.method() == method)
+            && let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.info.method_with_types() == method)
         {
             return Some(endpoint.clone());
         }
         // If methods share a name, the actor's own one is listed first.
-        let (info, types) = actor.methods().into_iter().find(|(info, _)| info.method() == method)?;
+        let (info, types) = actor.methods().into_iter().find(|(info, _)| info.method_with_types() == method)?;
         let endpoint = Arc::new(Endpoint::new(node, info, types));
         let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= KNOWN_MAX {

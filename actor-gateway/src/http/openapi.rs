@@ -34,7 +34,7 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
     let mut paths = Map::new();
     let mut ids = HashSet::new();
     for Listed { name: actor, is_keyed, is_entity, endpoint } in listed {
-        let method = endpoint.info.method();
+        let method = endpoint.info.method_with_types();
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
         let id = unused(&(pascal(last_word) + pascal(method).as_str()), |id| ids.contains(id));
         // `takes_key` means the header `Idempotency-Key`, while `is_keyed` means a key in the path.

@@ -107,7 +107,7 @@ pub(crate) fn list(shared: &Shared, client: &Client) -> Vec<Listed> {
         let Some(actor) = shared.catalog.actor(&name) else { continue };
         let is_keyed = shared.settings.entities.contains_key(&name);
         let is_entity = actor.id().is_entity();
-        for method in actor.methods().iter().map(|(info, _)| info.method()).collect::<BTreeSet<_>>() {
+        for method in actor.methods().iter().map(|(info, _)| info.method_with_types()).collect::<BTreeSet<_>>() {
             if let Ok(endpoint) = endpoint(shared, client, (&name, &actor), method) {
                 listed.push(Listed { name: name.clone(), is_keyed, is_entity, endpoint });
             }
@@ -157,11 +157,28 @@ fn endpoint(
 ) -> Result<Arc<Endpoint>, Failure> {
     let endpoint = shared.endpoints.find(&shared.node, actor, name, method);
     let endpoint = endpoint.filter(|found| shared.settings.access.allows(client, name, found.info));
-    let endpoint = endpoint.ok_or_else(|| unknown(name, method))?;
+    let endpoint = endpoint.ok_or_else(|| unknown_or_generic(shared, client, (name, actor), method))?;
     match endpoint.refusal {
         Some(why) => Err(Failure::new(Code::Unimplemented, format!("other languages cannot call `{method}`: {why}"))),
         None => Ok(endpoint),
     }
+}
+
+/// Returns the failure for a method that was not found. For a generic one, it names the instances that the client may call.
+fn unknown_or_generic(shared: &Shared, client: &Client, (name, actor): (&str, &NamedActor), method: &str) -> Failure {
+    let (generic, _) = method.split_once('<').unwrap_or((method, ""));
+    let mut instances = Vec::new();
+    for (info, _) in actor.methods() {
+        let is_instance = info.method() == generic && info.method_with_types() != generic;
+        if is_instance && shared.settings.access.allows(client, name, info) {
+            instances.push(info.method_with_types());
+        }
+    }
+    if instances.is_empty() {
+        return unknown(name, method);
+    }
+    let instances = instances.join("`, `");
+    Failure::new(Code::Unimplemented, format_args!("`{name}/{generic}` is generic: call one of `{instances}`"))
 }
 
 fn unknown(name: &str, method: &str) -> Failure {

@@ -202,12 +202,13 @@ impl GrpcService {
         let service = self.describe(&dialer, &headers).await.map_err(|why| self.failed(why))?;
         let methods = A::FORWARDS.iter().filter(|method| !method.info().is_local()).map(|method| {
             let info = method.called();
-            let find =
-                |style: fn(&str) -> String| service.methods().find(|rpc| style(rpc.name()) == style(info.method()));
+            let find = |style: fn(&str) -> String| {
+                service.methods().find(|rpc| style(rpc.name()) == style(info.method_with_types()))
+            };
             // Prefer the rpc with the method's generated name. Otherwise ignore case and underscores.
             let rpc = find(pascal).or_else(|| find(plain)).ok_or_else(|| {
                 let names: Vec<_> = service.methods().map(|rpc| rpc.name().to_owned()).collect();
-                format!("the service has no method `{}`, but {}", pascal(info.method()), names.join(", "))
+                format!("the service has no method `{}`, but {}", pascal(info.method_with_types()), names.join(", "))
             });
             let bound = rpc.and_then(|rpc| {
                 let path = format!("/{}/{}", self.name, rpc.name()).try_into().map_err(|_| "its name is not a path")?;

@@ -8,7 +8,7 @@ impl From<MethodTotals> for MethodSnapshot {
     fn from(totals: MethodTotals) -> Self {
         Self {
             actor_type: actor_type(totals.method),
-            method: totals.method.method().into(),
+            method: totals.method.method_with_types().into(),
             side: side(totals.side),
             calls: totals.calls,
             failures: totals.failures,
@@ -21,7 +21,7 @@ impl From<DurationTotals> for DurationSnapshot {
     fn from(totals: DurationTotals) -> Self {
         Self {
             actor_type: actor_type(totals.method),
-            method: totals.method.method().into(),
+            method: totals.method.method_with_types().into(),
             side: side(totals.side),
             error_type: totals.error_type.unwrap_or_default().into(),
             is_own_error: totals.is_own_error,

@@ -105,8 +105,10 @@ fn actors(listed: &[Listed]) -> impl Iterator<Item = &[Listed]> {
 fn table(listed: &[Listed]) -> Value {
     let row = |methods: &[Listed]| {
         let Listed { name, is_keyed, .. } = &methods[0];
-        let kinds: Vec<_> =
-            methods.iter().map(|method| json!([method.endpoint.info.method(), kind(method), order(method)])).collect();
+        let kinds: Vec<_> = methods
+            .iter()
+            .map(|method| json!([method.endpoint.info.method_with_types(), kind(method), order(method)]))
+            .collect();
         json!([name, openapi::path(name), is_keyed, kinds])
     };
     actors(listed).map(row).collect()
@@ -155,7 +157,7 @@ fn member(method: &Listed, components: &mut Components) -> String {
     if let Some(error) = error {
         docs.push_str(&format!("\n@throws A `GatewayError` whose `error` is `{error}`: see `isErrorOf`."));
     }
-    format!("{}    {}: {ty};\n", comment(docs.trim()), property(endpoint.info.method()))
+    format!("{}    {}: {ty};\n", comment(docs.trim()), property(endpoint.info.method_with_types()))
 }
 
 /// Returns the name of an actor or a method in the client. An object with `then` would be taken for a promise.

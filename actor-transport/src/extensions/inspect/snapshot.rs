@@ -390,7 +390,7 @@ fn summary(
         names: names.get(&id.instance()).cloned().unwrap_or_default(),
         queue: state.queue as u64,
         running: running.map(|call| RunningMethod {
-            method: call.method.method().into(),
+            method: call.method.method_with_types().into(),
             running_seconds: call.since.map_or(0.0, |since| clock.now.saturating_duration_since(since).as_secs_f64()),
         }),
         problem: String::new(),

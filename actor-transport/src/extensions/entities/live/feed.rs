@@ -192,7 +192,7 @@ impl FeedState {
         // for. The methods of a protocol and of its actor share only the end of their names.
         let is_its = |name: &String| match name.rsplit("::").next() {
             Some("") => method.is_async() || method.result().contains("Delegated"),
-            last => name == method.name() || last == Some(method.method()),
+            last => name == method.name() || last == Some(method.method_with_types()),
         };
         self.readers.as_ref().map_or(method.uses_context(), |readers| readers.iter().any(is_its))
     }
