@@ -6,7 +6,7 @@
 mod block_on;
 mod conformance_memory;
 mod contract_loopback;
-mod guide_system;
+mod hub_system;
 mod in_memory;
 mod loopback;
 mod network;

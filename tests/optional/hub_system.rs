@@ -1,10 +1,10 @@
-//! Supervisors and the refusals under overload work on the system of `docs/writing-an-actor-system.md`.
+//! Supervisors and the refusals under overload work on a user's system whose stations share a hub in memory.
 
-#![allow(dead_code, reason = "the guide's `main` runs in the tests of the testkit")]
+#![allow(dead_code, reason = "the program's `main` runs in the tests of the testkit")]
 
 use distributed_actor::supervision::{Child, Strategy, Supervisor};
 
-include!("../../actor-testkit/tests/testkit/guide_system/program.rs");
+include!("../../actor-testkit/tests/testkit/hub_system/program.rs");
 
 // The testkit plants bugs at these places of the program. Here they do nothing.
 

@@ -1,4 +1,5 @@
-//! The system of `docs/writing-an-actor-system.md`: it passes the contract, which explains the bugs that are planted in it.
+//! A released user program: a system with the optional abilities, whose stations share a hub in memory. It passes the
+//! contract, which explains the bugs that are planted in it.
 //!
 //! The system has no timer, and its encoder does not know the method. So it also shows what the runtime does for it.
 
@@ -89,11 +90,7 @@ async fn plant_in_network(call: &RemoteCall) -> Result<(), SystemError> {
 }
 
 #[test]
-fn the_page_shows_this_program_and_it_runs() {
-    let lines = include_str!("program.rs").lines().filter(|line| !line.ends_with("// planted"));
-    let program: String = lines.flat_map(|line| [line, "\n"]).collect();
-    let page = include_str!("../../../../docs/writing-an-actor-system.md");
-    assert!(page.contains(&format!("```rust\n{program}```\n")));
+fn the_program_runs() {
     main().unwrap();
 }
 
