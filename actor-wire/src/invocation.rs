@@ -22,7 +22,7 @@ pub trait InvocationEncoder: Send + 'static {
         false
     }
 
-    /// Reserved for methods with generic parameters of their own, and never called: such methods cannot be distributed.
+    /// Reserved, and never called: each listed type of a generic method is an ordinary method with a name of its own.
     ///
     /// It is not called for the parameters of a generic actor either. A system tells `Cell<u8>` from `Cell<u16>` by the
     /// types that the other methods of this trait receive, or by [`MethodTypes::structure`](crate::MethodTypes::structure).
@@ -133,7 +133,7 @@ pub trait ResultHandler: Send + 'static {
     where
         Self::Requirement: Codec<E>;
 
-    /// Handles a call that could not run, or not to its end. Report this to the caller as early as possible.
+    /// Handles a call that could not run, or not to its end. Send the error to the caller unchanged, as early as possible.
     fn on_failure(self, error: SystemError);
 
     /// Called on the method's thread just before the method begins. Later calls of the actor cannot overtake it any more.

@@ -143,8 +143,15 @@ impl<S: ActorSystem> AnyLocal<S> {
 
     /// Waits until the actor's mailbox has room for another call or message, or the actor has ended.
     ///
-    /// A mailbox accepts all that [`execute_distributed_target`] passes to it, however full it is. So the reader of a connection
-    /// waits here before or after each one-way message, and a full mailbox slows its sender.
+    /// A mailbox accepts all that [`execute_distributed_target`] passes to it, however full it is. So a system waits here
+    /// before or after each one-way message, and a full mailbox slows its sender.
+    ///
+    /// If the reader of a connection waits here, it reads no replies, cancellations or calls for other actors. A full actor that
+    /// needs one of those replies is stuck until that call's deadline. To avoid that, wait in another task, and limit the number
+    /// of messages that may wait.
+    ///
+    /// Messages that are set aside for a `when` condition slow no sender. Beyond the mailbox's length, their handlers get
+    /// [`Overloaded`](SystemError::Overloaded).
     ///
     /// Waiters get their turns in order with the local senders that wait. No place is reserved, so each waiter may exceed the
     /// mailbox's length by one. An [`Overflow`](crate::Overflow) policy that refuses, drops or redirects always leaves room.
@@ -298,7 +305,10 @@ impl<S: ActorSystem> fmt::Debug for WeakAnyLocal<S> {
 /// If anything goes wrong, `handler` is notified at once.
 ///
 /// Returns when the method has run or is queued. A queued call returns the token that cancels it; `handler` may have
-/// been called by then all the same.
+/// been called by then all the same. So do not hold a lock that the handler takes. If the handler removes the token from a
+/// table, add the call's entry first, and store the token only if that entry is still there.
+///
+/// A one-way message needs a handler, too, which sends no reply. Its token can be dropped: that cancels nothing.
 ///
 /// The mailbox accepts the call even if it is full: see [`AnyLocal::room`]. The text of a panic reaches `handler` only with
 /// [`Settings::send_panic_text`](crate::Settings::send_panic_text). A call of an actor that is

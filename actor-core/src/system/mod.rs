@@ -76,7 +76,8 @@ impl Drop for Ending {
 ///
 /// - [`spawn`](crate::spawn), [`spawn_with`](crate::spawn_with), [`spawn_pool`](crate::spawn_pool),
 ///   [`spawn_cloned`](crate::spawn_cloned) and [`reserve`](crate::reserve) start actors.
-/// - [`shutdown`](crate::shutdown) ends them in order.
+/// - [`shutdown`](crate::shutdown) ends them in order. Unlike a node, it does not wait for the delegated replies of cloned
+///   servers, or of actors that have ended.
 ///
 /// # Optional abilities
 /// | ability | methods | what a user sees without it |
@@ -96,7 +97,8 @@ impl Drop for Ending {
 /// | supervisors and remote spawn | the trait [`SpawnSystem`](crate::SpawnSystem) | Supervisors, actor groups, `spawn_on` and `exactly_once` do not compile. |
 ///
 /// Only a `Node` sends streams. With another system, a remote call whose arguments or result contain a `Streaming` fails with
-/// [`Unencodable`](SystemError::Unencodable) before it is sent.
+/// [`Unencodable`](SystemError::Unencodable) before it is sent. With an encoding of your own, a stream in a field of a returned
+/// struct is found only after the method has run.
 ///
 /// # Contract
 /// - For each actor, [`assign_id`](Self::assign_id) is called once, before the actor can be reached. Then
@@ -120,6 +122,10 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// Receives the result of an incoming invocation.
     type ResultHandler: ResultHandler<Requirement = Self::Requirement>;
     /// The error type for the system's own failures.
+    ///
+    /// The runtime cannot remove the text of a panic from a type other than [`SystemError`]. So if the call behind a
+    /// `Delegated::to` fails with the outcome `Executed`, its caller gets [`Opaque`](SystemError::Opaque) without the error's
+    /// text, unless [`Settings::send_panic_text`] is set.
     type Error: SystemFailure;
 
     /// `true` if the futures of [`remote_call`](Self::remote_call) and [`remote_call_void`](Self::remote_call_void) end
@@ -148,7 +154,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// # Errors
     /// If the id is known to be unusable. Return [`UnknownActor`](SystemError::UnknownActor) for a local actor that
     /// has ended, [`WrongType`](SystemError::WrongType) for one that is not an `A`, and any error that is not executed
-    /// for an unknown node.
+    /// for an unknown node, such as [`UnknownNode`](SystemError::UnknownNode). If your nodes have ids of their own, convert
+    /// them with `NodeId::from_bits`.
     fn resolve<A: Callable<System = Self> + ?Sized + 'static>(
         &self,
         id: &Self::ActorId,
@@ -167,7 +174,9 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// Sends a recorded invocation and waits for its result.
     ///
     /// - Send the call's [header](RemoteCall::header_with_types) with the method's name and the arguments. The receiving system
-    ///   passes all of them to [`execute_distributed_target`](crate::execute_distributed_target), or replies `UnknownActor`.
+    ///   passes all of them to [`execute_distributed_target`](crate::execute_distributed_target), or replies `UnknownActor`
+    ///   with the whole id, as it is printed.
+    /// - `target` may be an id of this system, if the reference was decoded after its actor had ended. Fail with `UnknownActor`.
     /// - Calls and one-way messages to one node must arrive in the order of their first polls.
     /// - If the future is dropped, the receiving system must cancel the [`CancelToken`](crate::CancelToken) of the call.
     /// - Decode the reply with [`Reply::decode_value`] or [`Reply::decode_error`]. If that fails, return
@@ -307,6 +316,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     }
 
     /// Reports a one-way call that could not be delivered, or failed. The default ignores it.
+    ///
+    /// For messages from other nodes, call this in your handler's [`on_failure`](ResultHandler::on_failure).
     fn dead_letter(&self, letter: DeadLetter) {}
 
     /// Returns the counters of the system's calls and actors. The default has none.
