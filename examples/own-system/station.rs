@@ -1,0 +1,581 @@
+use std::{
+    any::type_name,
+    collections::HashMap,
+    convert::Infallible,
+    env,
+    error::Error,
+    hash::{BuildHasher, RandomState},
+    process::Stdio,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use distributed_actor::{
+    ActorId, ActorRef, Bytes, CallError, CancelToken, DeadLetter, NodeId, Outcome, SystemError, distributed_actor,
+    error::{CodecError, NetworkError},
+    system::{
+        ActorSystem, AnyLocal, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer,
+        InvocationDecoder, InvocationEncoder, Local, MethodInfo, Postcard, RemoteCall, Reply, ResultHandler,
+        WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target, spawn,
+    },
+};
+use serde::{Deserialize, Serialize};
+use tokio::{
+    io::{self, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, BufWriter},
+    net::{TcpListener, TcpStream},
+    process::Command,
+    sync::{mpsc, oneshot},
+    time::timeout,
+};
+
+#[derive(Clone)]
+struct Station {
+    id: NodeId,
+    next_number: Arc<AtomicU64>,
+    actors: Arc<Mutex<HashMap<ActorId, WeakAnyLocal<Station>>>>,
+    peers: Arc<Mutex<HashMap<NodeId, Arc<Connection>>>>,
+}
+
+impl Station {
+    fn new() -> Self {
+        let random = || u128::from(RandomState::new().hash_one(0));
+        let id = NodeId::from_bits((random() << 64) | random());
+        Self { id, next_number: Arc::default(), actors: Arc::default(), peers: Arc::default() }
+    }
+
+    fn fresh_number(&self) -> u64 {
+        self.next_number.fetch_add(1, Ordering::Relaxed)
+    }
+
+    fn actor(&self, id: &ActorId) -> Result<AnyLocal<Self>, SystemError> {
+        let actor = self.actors.lock().unwrap().get(id).and_then(WeakAnyLocal::upgrade);
+        actor.ok_or_else(|| SystemError::UnknownActor { actor: id.to_string().into() })
+    }
+
+    fn connection_to(&self, id: &ActorId) -> Result<Arc<Connection>, SystemError> {
+        let node = id.node();
+        // A reference that comes home after its actor has ended counts as remote.
+        if node == self.id {
+            return Err(SystemError::UnknownActor { actor: id.to_string().into() });
+        }
+        self.peers.lock().unwrap().get(&node).cloned().ok_or(SystemError::UnknownNode { node })
+    }
+}
+
+impl ActorSystem for Station {
+    type ActorId = ActorId;
+    type Requirement = Postcard;
+    type Encoder = Encoder;
+    type Decoder = Decoder;
+    type ResultHandler = Handler;
+    type Error = SystemError;
+
+    fn assign_id<A: DistributedActor<System = Self>>(&self) -> ActorId {
+        ActorId::new(self.id, self.fresh_number())
+    }
+
+    fn actor_ready<A: DistributedActor<System = Self>>(&self, id: &ActorId, actor: WeakLocal<A>) {
+        if let Some(actor) = actor.erase() {
+            self.actors.lock().unwrap().insert(*id, actor);
+        }
+    }
+
+    fn resign_id(&self, id: &ActorId) {
+        self.actors.lock().unwrap().remove(id);
+    }
+
+    fn resolve<A>(&self, id: &ActorId) -> Result<Option<Local<A>>, SystemError>
+    where
+        A: Callable<System = Self> + ?Sized + 'static,
+    {
+        if id.node() != self.id {
+            self.connection_to(id)?;
+            return Ok(None);
+        }
+        let wrong = || SystemError::WrongType { actor: id.to_string().into(), expected: type_name::<A>().into() };
+        self.actor(id)?.downcast().ok_or_else(wrong).map(Some)
+    }
+
+    fn make_invocation_encoder(&self) -> Encoder {
+        Encoder(EncodeBuffer::new())
+    }
+
+    async fn remote_call<R: Reply<Postcard>>(
+        &self,
+        target: &ActorId,
+        method: &'static MethodInfo,
+        encoder: Encoder,
+        call: RemoteCall,
+    ) -> Result<R::Value, CallError<R::Error>> {
+        self.call::<R>(self.request(target, method, encoder, &call)).await
+    }
+
+    async fn remote_call_void(
+        &self,
+        target: &ActorId,
+        method: &'static MethodInfo,
+        encoder: Encoder,
+        call: RemoteCall,
+    ) -> Result<(), SystemError> {
+        self.cast(Request { is_one_way: true, ..self.request(target, method, encoder, &call) }).await
+    }
+
+    fn dead_letter(&self, letter: DeadLetter) {
+        eprintln!("the message `{}` to {} has failed: {}", letter.method, letter.actor, letter.error);
+    }
+}
+
+struct Encoder(EncodeBuffer);
+
+impl InvocationEncoder for Encoder {
+    type Requirement = Postcard;
+    type Error = SystemError;
+
+    fn record_argument<T: 'static>(&mut self, value: &T) -> Result<(), SystemError>
+    where
+        Postcard: Codec<T>,
+    {
+        // The runtime fills in the method.
+        let failed = |why: CodecError| SystemError::Unencodable { method: "".into(), why: why.to_string().into() };
+        Postcard::encode(value, &mut self.0).map_err(failed)
+    }
+
+    fn done(&mut self) -> Result<(), SystemError> {
+        Ok(())
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Request {
+    /// Pairs the request with its response.
+    number: u64,
+    actor: ActorId,
+    method: String,
+    header: CallHeader,
+    arguments: Bytes,
+    is_one_way: bool,
+}
+
+/// A failure of the system, or else the method's encoded value or error.
+type Response = Result<Result<Bytes, Bytes>, SystemError>;
+
+impl Station {
+    fn request(&self, actor: &ActorId, method: &MethodInfo, encoder: Encoder, call: &RemoteCall) -> Request {
+        Request {
+            number: self.fresh_number(),
+            actor: *actor,
+            method: method.name().into(),
+            header: call.header_with_types(self, method),
+            arguments: encoder.0.into_bytes(),
+            is_one_way: false,
+        }
+    }
+}
+
+impl Station {
+    async fn call<R: Reply<Postcard>>(&self, request: Request) -> Result<R::Value, CallError<R::Error>> {
+        let connection = self.connection_to(&request.actor)?;
+        let method = request.method.as_str().into();
+        let _guard = CancelOnDrop { connection: &connection, number: request.number };
+        let response = connection.send(request)?.await;
+
+        let context = DecodeContext::new(self.clone());
+        let decoded = match response? {
+            Ok(mut value) => R::decode_value(&mut value, &context).map(Ok),
+            Err(mut error) => R::decode_error(&mut error, &context).map(Err),
+        };
+        let result = decoded.map_err(|why| SystemError::BadReply { method, why: why.to_string().into() })?;
+        result.map_err(CallError::Actor)
+    }
+}
+
+struct CancelOnDrop<'a> {
+    connection: &'a Connection,
+    number: u64,
+}
+
+impl Drop for CancelOnDrop<'_> {
+    fn drop(&mut self) {
+        self.connection.cancel(self.number);
+    }
+}
+
+impl Station {
+    async fn cast(&self, request: Request) -> Result<(), SystemError> {
+        let connection = self.connection_to(&request.actor)?;
+        let receipt = connection.send(request)?;
+        if connection.is_crowded() { receipt.await.map(drop) } else { Ok(()) }
+    }
+}
+
+struct Decoder {
+    arguments: Bytes,
+    context: DecodeContext,
+}
+
+impl InvocationDecoder for Decoder {
+    type Requirement = Postcard;
+    type Error = CodecError;
+
+    fn next_argument<T: 'static>(&mut self) -> Result<T, CodecError>
+    where
+        Postcard: Codec<T>,
+    {
+        Postcard::decode(&mut self.arguments, &self.context)
+    }
+
+    fn done(&mut self) -> Result<(), CodecError> {
+        if self.arguments.is_empty() { Ok(()) } else { Err(CodecError::new("there are too many arguments")) }
+    }
+}
+
+struct Handler {
+    station: Station,
+    actor: ActorId,
+    method: String,
+    /// `None` for a one-way message.
+    reply: Option<oneshot::Sender<Response>>,
+}
+
+impl ResultHandler for Handler {
+    type Requirement = Postcard;
+
+    fn on_return<T: 'static>(self, value: &T)
+    where
+        Postcard: Codec<T>,
+    {
+        let Some(reply) = self.reply else { return };
+        let _ = reply.send(encode_result::<Postcard, T>(&self.method, value).map(Ok));
+    }
+
+    fn on_throw<E: 'static>(self, error: &E)
+    where
+        Postcard: Codec<E>,
+    {
+        let Some(reply) = self.reply else { return };
+        let _ = reply.send(encode_result::<Postcard, E>(&self.method, error).map(Err));
+    }
+
+    fn on_failure(self, error: SystemError) {
+        match self.reply {
+            Some(reply) => drop(reply.send(Err(error))),
+            None => self.station.dead_letter(DeadLetter::new(self.actor.to_string(), self.method, error)),
+        }
+    }
+
+    fn is_one_way(&self) -> bool {
+        self.reply.is_none()
+    }
+}
+
+impl Station {
+    fn start(&self, request: Request, reply: Option<oneshot::Sender<Response>>) -> Option<CancelToken> {
+        let Request { actor, method, header, arguments, .. } = request;
+        let decoder = Decoder { arguments, context: DecodeContext::new(self.clone()) };
+        let handler = Handler { station: self.clone(), actor, method: method.clone(), reply };
+        match self.actor(&actor) {
+            Ok(actor) => execute_distributed_target(&actor, &method, decoder, handler, header.into()),
+            Err(error) => {
+                handler.on_failure(error);
+                None
+            }
+        }
+    }
+}
+
+const FRAME_LENGTH_MAX: usize = 1024 * 1024;
+
+#[derive(Serialize, Deserialize)]
+enum Frame {
+    Request(Request),
+    Response(u64, Response),
+    Cancel(u64),
+}
+
+impl Frame {
+    fn encode(&self) -> Result<Bytes, Box<str>> {
+        let mut buffer = EncodeBuffer::new();
+        Postcard::encode(self, &mut buffer).map_err(|why| why.to_string())?;
+        let bytes = buffer.into_bytes();
+        Self::check_length(bytes.len())?;
+        Ok(bytes)
+    }
+
+    async fn read(input: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
+        let length = input.read_u32().await? as usize;
+        Self::check_length(length).map_err(io::Error::other)?;
+        let mut bytes = vec![0; length];
+        input.read_exact(&mut bytes).await?;
+        Postcard::decode(&mut bytes.into(), &DecodeContext::new(())).map_err(io::Error::other)
+    }
+
+    fn check_length(length: usize) -> Result<(), String> {
+        if length > FRAME_LENGTH_MAX {
+            return Err(format!("the frame takes {length} bytes, and the limit is {FRAME_LENGTH_MAX}"));
+        }
+        Ok(())
+    }
+}
+
+const PENDING_MAX: usize = 1024;
+/// Room for requests, their cancellations, cancellations that came too late, and responses to the peer.
+const OUTBOX_LENGTH: usize = 4 * PENDING_MAX;
+
+struct Connection {
+    peer: NodeId,
+    outbox: mpsc::Sender<Bytes>,
+    /// This station's requests to the peer.
+    pending: Mutex<HashMap<u64, oneshot::Sender<Response>>>,
+    /// The peer's calls to this station.
+    running: Mutex<HashMap<u64, CancelToken>>,
+}
+
+impl Connection {
+    /// Queues a request at once, and returns the future of its response.
+    fn send(&self, request: Request) -> Result<impl Future<Output = Response>, SystemError> {
+        let number = request.number;
+        let method = request.method.as_str().into();
+        let frame = Frame::Request(request).encode().map_err(|why| SystemError::Unencodable { method, why })?;
+
+        let mut pending = self.pending.lock().unwrap();
+        if self.outbox.is_closed() {
+            return Err(SystemError::UnknownNode { node: self.peer });
+        }
+        if pending.len() >= PENDING_MAX || self.outbox.try_send(frame).is_err() {
+            return Err(SystemError::Overloaded { what: format!("too many requests wait for {}", self.peer).into() });
+        }
+        let (reply, response) = oneshot::channel();
+        pending.insert(number, reply);
+        Ok(async { response.await.unwrap_or(Err(SystemError::Cancelled)) })
+    }
+
+    fn cancel(&self, number: u64) {
+        if self.pending.lock().unwrap().contains_key(&number)
+            && let Ok(frame) = Frame::Cancel(number).encode()
+        {
+            let _ = self.outbox.try_send(frame);
+        }
+    }
+
+    fn is_crowded(&self) -> bool {
+        self.pending.lock().unwrap().len() > PENDING_MAX / 2
+    }
+}
+
+async fn write_frames(output: impl AsyncWrite + Unpin, mut outbox: mpsc::Receiver<Bytes>) -> io::Result<Infallible> {
+    let mut output = BufWriter::new(output);
+    loop {
+        let frame = outbox.recv().await.ok_or(io::ErrorKind::BrokenPipe)?;
+        output.write_u32(frame.len() as u32).await?;
+        output.write_all(&frame).await?;
+        if outbox.is_empty() {
+            output.flush().await?;
+        }
+    }
+}
+
+impl Station {
+    async fn read_frames(&self, input: impl AsyncRead + Unpin, connection: &Arc<Connection>) -> io::Result<Infallible> {
+        let mut input = BufReader::new(input);
+        loop {
+            match Frame::read(&mut input).await? {
+                Frame::Request(request) => {
+                    let place = connection.outbox.clone().try_reserve_owned();
+                    let place = place.map_err(|_| io::Error::other("the peer has sent too many requests"))?;
+                    if request.is_one_way {
+                        self.receive_message(request, place);
+                    } else {
+                        self.receive_call(request, place, connection.clone());
+                    }
+                }
+                Frame::Response(number, response) => {
+                    let Some(reply) = connection.pending.lock().unwrap().remove(&number) else { continue };
+                    let _ = reply.send(response);
+                }
+                Frame::Cancel(number) => {
+                    let Some(token) = connection.running.lock().unwrap().remove(&number) else { continue };
+                    token.cancel();
+                }
+            }
+        }
+    }
+}
+
+impl Station {
+    fn receive_call(&self, request: Request, place: mpsc::OwnedPermit<Bytes>, connection: Arc<Connection>) {
+        let number = request.number;
+        let method = request.method.as_str().into();
+        let (reply, response) = oneshot::channel();
+        if let Some(token) = self.start(request, Some(reply)) {
+            connection.running.lock().unwrap().insert(number, token);
+        }
+        tokio::spawn(async move {
+            // A shutdown may drop the handler.
+            let response = response.await.unwrap_or(Err(SystemError::ActorStopped { outcome: Outcome::Unknown }));
+            connection.running.lock().unwrap().remove(&number);
+            let too_long = |why| Frame::Response(number, Err(SystemError::BadReply { method, why })).encode();
+            if let Ok(frame) = Frame::Response(number, response).encode().or_else(too_long) {
+                place.send(frame);
+            }
+        });
+    }
+
+    fn receive_message(&self, request: Request, place: mpsc::OwnedPermit<Bytes>) {
+        let receipt = Frame::Response(request.number, Ok(Ok(Bytes::new())));
+        let actor = self.actor(&request.actor);
+        self.start(request, None);
+        tokio::spawn(async move {
+            if let Ok(actor) = actor {
+                actor.room().await;
+            }
+            if let Ok(frame) = receipt.encode() {
+                place.send(frame);
+            }
+        });
+    }
+}
+
+const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
+
+impl Station {
+    async fn connect(&self, stream: impl AsyncRead + AsyncWrite + Send + 'static) -> io::Result<()> {
+        let (mut input, mut output) = io::split(stream);
+        output.write_u128(self.id.to_bits()).await?;
+        output.flush().await?;
+        let peer = NodeId::from_bits(timeout(HANDSHAKE_TIME_MAX, input.read_u128()).await??);
+
+        let mut peers = self.peers.lock().unwrap();
+        if peers.contains_key(&peer) {
+            return Err(io::Error::other(format!("station {peer} is already connected")));
+        }
+        let (outbox, frames) = mpsc::channel(OUTBOX_LENGTH);
+        let connection = Arc::new(Connection { peer, outbox, pending: Mutex::default(), running: Mutex::default() });
+        peers.insert(peer, connection.clone());
+
+        let station = self.clone();
+        tokio::spawn(async move {
+            let Err(why) = tokio::select! {
+                ended = station.read_frames(input, &connection) => ended,
+                ended = write_frames(output, frames) => ended,
+            };
+            // The outbox has closed with the writer, so no further request can become pending.
+            station.peers.lock().unwrap().remove(&peer);
+            for (_, reply) in connection.pending.lock().unwrap().drain() {
+                let _ = reply.send(Err(SystemError::Network(NetworkError::new(peer, why.to_string()))));
+            }
+            for (_, token) in connection.running.lock().unwrap().drain() {
+                token.cancel();
+            }
+        });
+        Ok(())
+    }
+}
+
+struct Counter(u32);
+
+#[distributed_actor(system = Station)]
+impl Counter {
+    #[distributed]
+    fn add(&mut self, n: u32) -> u32 {
+        self.0 += n;
+        self.0
+    }
+}
+
+async fn run_server() -> Result<(), Box<dyn Error>> {
+    let station = Station::new();
+    let counter = spawn(&station, Counter(0));
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    println!("{} {}", listener.local_addr()?, counter.id());
+    loop {
+        let (stream, _) = listener.accept().await?;
+        let station = station.clone();
+        tokio::spawn(async move {
+            stream.set_nodelay(true)?;
+            station.connect(stream).await
+        });
+    }
+}
+
+async fn run_client(address: &str, id: &str) -> Result<(), Box<dyn Error>> {
+    let station = Station::new();
+    let stream = TcpStream::connect(address).await?;
+    stream.set_nodelay(true)?;
+    station.connect(stream).await?;
+    let counter = ActorRef::<Counter>::resolve(&station, id.parse()?)?;
+    for n in 1..=3 {
+        counter.add(n).cast().await?;
+    }
+    println!("1 + 2 + 3 + 4 = {}", counter.add(4).await?);
+    Ok(())
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    match arguments.as_slice() {
+        [] => run_both().await,
+        [role] if role == "server" => run_server().await,
+        [role, address, id] if role == "client" => run_client(address, id).await,
+        _ => Err("expected no arguments, `server`, or `client ADDRESS ID`".into()),
+    }
+}
+
+async fn run_both() -> Result<(), Box<dyn Error>> {
+    let mut server =
+        Command::new(env::current_exe()?).arg("server").stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+    let output = server.stdout.take().ok_or("the server's output is not piped")?;
+    let line = BufReader::new(output).lines().next_line().await?.unwrap_or_default();
+    let (address, id) = line.split_once(' ').ok_or("the server ended before it was ready")?;
+    run_client(address, id).await
+}
+
+#[cfg(test)]
+mod contract {
+    use super::*;
+
+    /// The stations of one test.
+    #[derive(Default)]
+    struct Stations(tokio::sync::Mutex<Vec<Station>>);
+
+    impl Stations {
+        /// Creates a station, and connects it to all others.
+        async fn add(&self) -> Station {
+            let station = Station::new();
+            let mut others = self.0.lock().await;
+            for other in others.iter() {
+                let (near, far) = io::duplex(4096);
+                tokio::try_join!(station.connect(near), other.connect(far)).unwrap();
+            }
+            others.push(station.clone());
+            station
+        }
+    }
+
+    impl actor_testkit::SystemUnderTest for Stations {
+        type System = Station;
+        const ENDS_ACTORS_REMOTELY: bool = false;
+        const SLOWS_SENDERS: bool = true;
+
+        async fn pair(&self) -> (Station, Station) {
+            (self.add().await, self.add().await)
+        }
+
+        async fn beyond(&self, _second: &Station) -> Station {
+            self.add().await
+        }
+
+        async fn stranger(&self) -> Station {
+            Station::new()
+        }
+
+        fn cause(error: &SystemError) -> Option<SystemError> {
+            Some(error.clone())
+        }
+    }
+
+    actor_testkit::system_contract!(Stations);
+}
