@@ -10,6 +10,7 @@ mod hub_system;
 mod in_memory;
 mod loopback;
 mod network;
+mod own_system;
 mod proxy;
 mod raw_peer;
 mod released_system;
