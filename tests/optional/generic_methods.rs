@@ -25,6 +25,9 @@ impl Diary {
     }
 
     #[distributed]
+    fn note_u32(&self) {}
+
+    #[distributed]
     fn pass_on(&mut self, #[ctx] ctx: &Context<Self>, to: String) {
         ctx.post(ctx.entity::<Self>(&to).note(181u32));
         ctx.post(ctx.entity::<Self>(&to).note(-91i32));
@@ -69,7 +72,9 @@ async fn the_gateway_serves_each_instance_and_authorizes_all_by_the_name_of_thei
         ("POST", "/diary/joined%3Cchar%3E", "exposes no method"),
         ("GET", "/openapi.json", "/diary/note%3Cu32%3E"),
         ("GET", "/client.ts", "\"note<u32>\": "),
-        ("GET", "/diary.proto", "rpc NoteVecBool("),
+        ("GET", "/diary.proto", "rpc Note_VecBool("),
+        ("GET", "/diary.proto", "rpc Note_U32("),
+        ("GET", "/diary.proto", "rpc NoteU32("),
     ] {
         let answer = ask(verb, path, "").await;
         assert!(answer.contains(expected), "{path}: {answer}");

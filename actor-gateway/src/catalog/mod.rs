@@ -247,6 +247,19 @@ impl Catalog {
     }
 }
 
+/// Returns `true` for one instance of a generic method.
+pub(crate) fn is_instance(method: &MethodInfo) -> bool {
+    method.method_with_types() != method.method()
+}
+
+/// Returns a method's name in the style `GetUser`. `put<String>` becomes `Put_String`, which no plain method can be named.
+pub(crate) fn rpc_name(method: &MethodInfo) -> String {
+    match method.method_with_types().split_once('<') {
+        Some((name, types)) => format!("{}_{}", pascal(name), pascal(types)),
+        None => pascal(method.method()),
+    }
+}
+
 impl Service {
     /// Matches the actor's methods with its contract. Without one, generates a gRPC method for each that allows it.
     fn new(
@@ -258,18 +271,22 @@ impl Service {
     ) -> Result<Self, String> {
         let mut all: Vec<_> = actor.methods().into_iter().map(|(info, types)| (info, node.schema(types))).collect();
         // If methods share a name, the actor's own one is listed first. The sort is stable, so that one stays.
-        all.sort_by_key(|(info, _)| info.method_with_types());
+        // A contract prefers `put_string` to `put<String>`.
+        all.sort_by_key(|(info, _)| (is_instance(info), info.method_with_types()));
         all.dedup_by_key(|(info, _)| info.method_with_types());
         let mut methods = Vec::new();
         let mut refused = Vec::new();
         if let Some(contract) = contract {
             methods = contract.bind(&all)?;
         } else {
+            let names: Vec<_> = all.iter().map(|(info, _)| rpc_name(info)).collect();
             let mut taken = HashSet::new();
             for (info, schema) in &all {
                 // `get_v2` and `get_v_2` would have the same name.
-                let mut rpc = pascal(info.method_with_types());
-                if !taken.insert(rpc.clone()) {
+                let mut rpc = rpc_name(info);
+                // A new type in a list must not take over the name of another one, as `Box<[u8]>` could that of `Box<u8>`.
+                let is_ambiguous = is_instance(info) && names.iter().filter(|name| **name == rpc).count() > 1;
+                if !taken.insert(rpc.clone()) || is_ambiguous {
                     rpc = format!("{rpc}_{}", number(info.method_with_types()));
                 }
                 let package = full_name.rsplit_once('.').unwrap_or_default().0;

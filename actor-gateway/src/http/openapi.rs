@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     catalog::names::pascal,
+    catalog::rpc_name,
     http::{
         endpoint::{Endpoint, Listed},
         json_schema::{Components, unused},
@@ -36,7 +37,7 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
     for Listed { name: actor, is_keyed, is_entity, endpoint } in listed {
         let method = endpoint.info.method_with_types();
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
-        let id = unused(&(pascal(last_word) + pascal(method).as_str()), |id| ids.contains(id));
+        let id = unused(&(pascal(last_word) + rpc_name(endpoint.info).as_str()), |id| ids.contains(id));
         // `takes_key` means the header `Idempotency-Key`, while `is_keyed` means a key in the path.
         let takes_key = *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none();
         let has_statuses = !settings.statuses.is_empty();

@@ -18,6 +18,7 @@ use crate::{
     catalog::{
         entities::{self, Entities, KEY_LENGTH_MAX},
         failure::Failure,
+        is_instance,
         options::{Called, KEY_IGNORED, Options},
     },
     http::{
@@ -169,8 +170,7 @@ fn unknown_or_generic(shared: &Shared, client: &Client, (name, actor): (&str, &N
     let (generic, _) = method.split_once('<').unwrap_or((method, ""));
     let mut instances = Vec::new();
     for (info, _) in actor.methods() {
-        let is_instance = info.method() == generic && info.method_with_types() != generic;
-        if is_instance && shared.settings.access.allows(client, name, info) {
+        if info.method() == generic && is_instance(info) && shared.settings.access.allows(client, name, info) {
             instances.push(info.method_with_types());
         }
     }
