@@ -102,11 +102,14 @@ use proc_macro::TokenStream;
 /// A local method of an actor needs no list. It may also have const parameters, and take any `impl Trait`. In a caller's turbofish, each
 /// `impl Trait` then needs a `_` at the end. In a protocol, a local method needs lists too, and takes a closure in a `Box`.
 ///
-/// - Calls need `Send + 'static` of each type parameter, and `Clone` of one that is borrowed. You need not write these bounds.
-/// - If a method returns `T`, its caller gets that as the value, even if `T` stands for a `Result`.
+/// - Calls need `Send + 'static` of each type parameter, and `Clone` of what is borrowed. Write these bounds only if the body needs them.
+/// - If a method returns `T`, its caller gets that as the value, even if `T` stands for a `Result`. An alias such as `Fallible<T>` needs
+///   the option `result`. An error that depends on `T`, such as `T::Err`, has to be one that can be encoded.
+/// - The future of an `AsyncFnOnce` is not known to be `Send`. Take a closure that returns a `BoxFuture` instead.
+/// - In the closure of a timer or an input, pass an owned value for a generic parameter such as `S: Into<String>`.
 /// - A call has to name a listed type. So one generic function cannot pass its `T` on to such a method, except through a trait of yours
 ///   that makes the call for each type.
-/// - Wrap a listed type with a lifetime or a `dyn` in a struct of your own, if its method is in a protocol or takes an `impl Trait`.
+/// - Wrap a listed type with a lifetime or a `dyn` in a struct of your own, in a protocol, in a constructor, and beside an `impl Trait`.
 ///   Otherwise rustc cannot prove that the caller's future is `Send`, and reports an implementation that is "not general enough".
 ///
 /// # Protocols

@@ -3,12 +3,12 @@
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
 use syn::{
-    FnArg, GenericParam, Generics, Ident, Signature, Type, WherePredicate, parse_quote,
+    GenericParam, Generics, Ident, Signature, Type, WherePredicate, parse_quote,
     visit_mut::{self, VisitMut},
 };
 
 use crate::{
-    shape::{BorrowShape, UsedAs, with_impl_traits},
+    shape::{has_known_types, with_impl_traits},
     tokens,
 };
 
@@ -154,38 +154,29 @@ impl Signatures {
 
     /// Reads the signature of a local method that may take any types. The type of its call has to name each of them.
     pub(crate) fn with_any_types(mut written: Signature) -> Self {
-        name_impl_traits(&mut written, |ty| BorrowShape::of(ty, UsedAs::Parameter).is_owned());
-        let mut signatures = Self::with_lists(written, &[]);
-        if !tokens::parameter_names(&signatures.of_call.generics).is_empty() {
-            name_impl_traits(&mut signatures.of_callers, |_| true);
+        let plain = Self::with_lists(written.clone(), &[]);
+        if tokens::parameter_names(&plain.of_call.generics).is_empty() && has_known_types(&plain.of_call) {
+            return plain;
         }
-        signatures
+        for input in &mut written.inputs {
+            NameImplTraits(&mut written.generics).visit_fn_arg_mut(input);
+        }
+        Self::with_lists(written, &[])
     }
 }
 
-/// Turns each `impl Trait` among the inputs that `needs_name` into a generic parameter.
-fn name_impl_traits(signature: &mut Signature, needs_name: fn(&Type) -> bool) {
-    for input in &mut signature.inputs {
-        if let FnArg::Typed(input) = input {
-            NameImplTraits { generics: &mut signature.generics, needs_name }.visit_type_mut(&mut input.ty);
-        }
-    }
-}
-
-struct NameImplTraits<'a> {
-    generics: &'a mut Generics,
-    needs_name: fn(&Type) -> bool,
-}
+/// Turns each `impl Trait` into a generic parameter.
+struct NameImplTraits<'a>(&'a mut Generics);
 
 impl VisitMut for NameImplTraits<'_> {
     fn visit_type_mut(&mut self, ty: &mut Type) {
+        // It goes before those in its own bounds, so that `with_impl_traits` can convert them after it.
+        let position = self.0.params.len();
         visit_mut::visit_type_mut(self, ty);
-        if let Type::ImplTrait(unnamed) = &*ty
-            && (self.needs_name)(ty)
-        {
-            let name = tokens::ident(&format!("__Impl{}", self.generics.params.len()), unnamed.impl_token.span);
+        if let Type::ImplTrait(unnamed) = &*ty {
+            let name = tokens::ident(&format!("__Impl{}", self.0.params.len()), unnamed.impl_token.span);
             let bounds = &unnamed.bounds;
-            self.generics.params.push(parse_quote!(#name: #bounds));
+            self.0.params.insert(position, parse_quote!(#name: #bounds));
             *ty = parse_quote!(#name);
         }
     }

@@ -300,7 +300,9 @@ fn method(
     };
     let signature = &signatures.of_call;
     // An invalid option may be the list that would be reported as missing.
-    if errors.count() == before && !takes_any_type {
+    let may_lack_list =
+        errors.count() > before && marks.iter().any(|mark| tokens::mentions(mark, &[quote::format_ident!("for")]));
+    if !may_lack_list && !takes_any_type {
         check::generics::lists(signature, &options, outer, errors);
     }
     if options.spawn && of_protocol {

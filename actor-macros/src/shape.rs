@@ -7,6 +7,7 @@ use quote::{ToTokens, quote, quote_spanned};
 use syn::{
     Expr, FnArg, GenericArgument, GenericParam, Ident, Lifetime, Path, PathArguments, Signature, Type, TypeImplTrait,
     TypeParamBound, WherePredicate, parse_quote,
+    visit::{self, Visit},
     visit_mut::{self, VisitMut},
 };
 
@@ -193,6 +194,37 @@ impl BorrowShape {
         })
     }
 
+    /// Returns the types that a call clones.
+    pub(crate) fn copied_types(&self) -> Vec<&Type> {
+        match self {
+            Self::Owned(_) => Vec::new(),
+            Self::AsRef(_, inner) => inner.owned_parts(),
+            _ if self.depth() > 0 => self.owned_parts(),
+            _ => self.parts().iter().flat_map(Self::copied_types).collect(),
+        }
+    }
+
+    fn owned_parts(&self) -> Vec<&Type> {
+        match self {
+            Self::Owned(ty) | Self::Into(ty) => vec![ty],
+            _ => self.parts().iter().flat_map(Self::owned_parts).collect(),
+        }
+    }
+
+    fn parts(&self) -> &[Self] {
+        match self {
+            Self::Owned(_) | Self::Into(_) | Self::Text(..) => &[],
+            Self::Reference(inner)
+            | Self::Slice(inner)
+            | Self::Cow(inner)
+            | Self::AsRef(_, inner)
+            | Self::Items(inner)
+            | Self::Option(_, inner)
+            | Self::Array(inner, _) => std::slice::from_ref(inner),
+            Self::Result(_, parts) | Self::Collection(_, parts) | Self::Tuple(parts) => parts,
+        }
+    }
+
     /// Returns how many references lie within each other in the value that the method gets: 1 for `Option<&str>`, and 2
     /// for `&[&str]`. An `impl Trait` has none, because the method gets the owned value.
     pub(crate) fn depth(&self) -> usize {
@@ -248,19 +280,42 @@ pub(crate) fn with_impl_traits(signature: &Signature, listed: &[&Ident]) -> Sign
         if let Some(clause) = &mut generics.where_clause {
             clause.predicates = clause.predicates.iter().filter(|other| !is_about(other)).cloned().collect();
         }
-        // The bounds of another parameter need this one's name.
-        if mentions(&generics, name) || mentions(&generics.where_clause, name) {
-            continue;
+        let mut changed = Signature { generics, ..signature.clone() };
+        for input in &mut changed.inputs {
+            ReplaceParameter { parameter: &parameter.ident, replacement: &replacement }.visit_fn_arg_mut(input);
         }
-        signature.generics = generics;
-        for input in &mut signature.inputs {
-            if let FnArg::Typed(input) = input {
-                ReplaceParameter { parameter: &parameter.ident, replacement: &replacement }
-                    .visit_type_mut(&mut input.ty);
-            }
+        // The bounds of another parameter may need this one's name, and `Receiver<impl Into<u8>>` has no owned form.
+        let mut search = FindParameter { parameter: &parameter.ident, is_found: false };
+        search.visit_signature(&changed);
+        if !search.is_found && (has_known_types(&changed) || !has_known_types(&signature)) {
+            signature = changed;
         }
     }
     signature
+}
+
+/// Returns `true` if no `impl Trait` is left in the owned forms of the inputs.
+pub(crate) fn has_known_types(signature: &Signature) -> bool {
+    signature.inputs.iter().all(|input| {
+        let FnArg::Typed(input) = input else { return true };
+        let owned = BorrowShape::of(&input.ty, UsedAs::Parameter).owned(Spelling::Plain, Span::call_site());
+        !mentions(owned, &[Ident::new("impl", Span::call_site())])
+    })
+}
+
+/// Looks for a path that begins with a generic parameter.
+struct FindParameter<'a> {
+    parameter: &'a Ident,
+    is_found: bool,
+}
+
+impl Visit<'_> for FindParameter<'_> {
+    fn visit_path(&mut self, path: &Path) {
+        if path.segments.first().is_some_and(|first| first.ident == *self.parameter) {
+            self.is_found = true;
+        }
+        visit::visit_path(self, path);
+    }
 }
 
 /// Replaces each use of a generic parameter in a type.

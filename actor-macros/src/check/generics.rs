@@ -97,7 +97,7 @@ fn listed_types(list: &TypeList, generic: &[Ident], errors: &mut Errors) {
         let name = name_in_id(ty);
         if mentions(ty, generic) || matches!(peeled(ty), Type::Infer(_) | Type::ImplTrait(_)) {
             errors.at(ty, "a listed type becomes a part of the method's id, so it cannot be generic: write it out");
-        } else if matches!(peeled(ty), Type::Reference(reference) if reference.lifetime.is_none()) {
+        } else if matches!(peeled(ty), Type::Reference(_)) {
             errors.at(ty, "a listed type cannot borrow: list the owned type, such as `String` for `&str`");
         } else if names.contains(&name) {
             errors.at(ty, format!("`{name}` is listed twice: remove one, or give another type of that name an alias"));

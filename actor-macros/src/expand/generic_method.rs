@@ -14,7 +14,7 @@ use super::{
     common::{Common, MethodNames, without_self},
     reply,
 };
-use crate::{method_generics::TypeList, model::Method, shape::BorrowShape, tokens};
+use crate::{method_generics::TypeList, model::Method, tokens};
 
 /// Returns the [`Common`] for the code of one method, in which its own parameters count as generic.
 pub(crate) fn within<'c, 'a>(common: &'c Common<'a>, method: &Method) -> Cow<'c, Common<'a>> {
@@ -36,29 +36,30 @@ pub(crate) fn declared(common: &Common<'_>, outer: &Generics, method: &Method) -
     predicates.extend(outer.where_clause.iter().flat_map(|clause| clause.predicates.clone()));
     for syn::TypeParam { ident, .. } in method.generics.declared.type_params() {
         predicates.push(parse_quote!(#ident: ::core::marker::Send + 'static));
-        if is_borrowed(method, ident) {
-            predicates.push(parse_quote!(#ident: ::core::clone::Clone));
-        }
     }
-    predicates.extend(shared_across_awaits(method));
+    for ty in copied_types(common, method) {
+        predicates.push(parse_quote!(#ty: ::core::clone::Clone));
+    }
+    predicates.extend(shared_across_awaits(common, method));
     generics
 }
 
-/// Returns the bounds with which the future of a method can hold references to values of its generic types.
-pub(crate) fn shared_across_awaits(method: &Method) -> Vec<WherePredicate> {
-    if method.asynchronous.is_none() {
+/// Returns the bounds with which the future of a method can hold references to its generic arguments.
+pub(crate) fn shared_across_awaits(common: &Common<'_>, method: &Method) -> Vec<WherePredicate> {
+    if method.asynchronous.is_none() || !method.is_generic() {
         return Vec::new();
     }
-    let names = method.generics.declared.type_params().map(|parameter| &parameter.ident);
-    names.filter(|name| is_borrowed(method, name)).map(|name| parse_quote!(#name: ::core::marker::Sync)).collect()
+    copied_types(common, method)
+        .iter()
+        .map(|ty| parse_quote!(#ty: ::core::marker::Send + ::core::marker::Sync))
+        .collect()
 }
 
-/// Returns `true` if a generic parameter occurs in an argument of which the call makes a copy.
-fn is_borrowed(method: &Method, name: &Ident) -> bool {
-    method.parameters().any(|parameter| {
-        let is_copied = parameter.shape.depth() > 0 || matches!(parameter.shape, BorrowShape::AsRef(..));
-        is_copied && tokens::mentions(&parameter.ty, std::slice::from_ref(name))
-    })
+/// Returns the generic types that the method borrows, and of which a call makes a copy.
+fn copied_types(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
+    let own = method.generics.names();
+    let copied = method.parameters().flat_map(|parameter| parameter.shape.copied_types());
+    copied.filter(|ty| tokens::mentions(ty, &own)).map(|ty| common.spelled_out(ty)).collect()
 }
 
 /// Returns the [`declared`] generics, with the bounds that the types are listed, and that all values of a call can travel.
@@ -90,10 +91,13 @@ pub(crate) fn of_proxy(common: &Common<'_>, outer: &Generics, method: &Method) -
         let of_callers = without_self(&method.generics.of_callers, &common.ty);
         // The method's parameters come first, so that they keep their places in a caller's turbofish.
         generics.params = of_callers.params.into_iter().chain(outer.params.iter().cloned()).collect();
-        generics
-            .make_where_clause()
-            .predicates
-            .extend(of_callers.where_clause.into_iter().flat_map(|clause| clause.predicates));
+        let predicates = &mut generics.make_where_clause().predicates;
+        for predicate in of_callers.where_clause.into_iter().flat_map(|clause| clause.predicates) {
+            // rustc refuses a second `?Sized`.
+            if predicates.iter().all(|known| tokens::text(known) != tokens::text(&predicate)) {
+                predicates.push(predicate);
+            }
+        }
     }
     generics
 }

@@ -36,12 +36,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     for function in functions(&mut item) {
         let uses_context = match valid.next_if(|method| method.ident == function.sig.ident) {
             Some(method) => {
-                function
-                    .sig
-                    .generics
-                    .make_where_clause()
-                    .predicates
-                    .extend(generic_method::shared_across_awaits(method));
+                add_bounds(function, generic_method::shared_across_awaits(&common, method));
                 method.uses_context()
             }
             None => tokens::mentions(&function.sig.inputs, &[format_ident!("Context")]),
@@ -241,6 +236,13 @@ fn functions(item: &mut ItemTrait) -> impl Iterator<Item = &mut TraitItemFn> {
         TraitItem::Fn(function) => Some(function),
         _ => None,
     })
+}
+
+fn add_bounds(function: &mut TraitItemFn, bounds: Vec<syn::WherePredicate>) {
+    if !bounds.is_empty() {
+        function.attrs.push(parse_quote!(#[allow(clippy::multiple_bound_locations)]));
+        function.sig.generics.make_where_clause().predicates.extend(bounds);
+    }
 }
 
 /// Rewrites the user's declaration. The future of an `async fn` gets the bound `Send`. The method gets a bound on

@@ -62,7 +62,7 @@ pub(crate) fn impls(implementor: &Common<'_>) -> TokenStream {
         let (declared, _, bounds) = generics.split_for_impl();
         let name = implementor.twin_trait(method);
         let twin = object_method(implementor, method);
-        quote!(#[automatically_derived] impl #declared #name for #ty #bounds { #twin })
+        quote!(#[automatically_derived] #[diagnostic::do_not_recommend] impl #declared #name for #ty #bounds { #twin })
     });
     quote! {
         #(#generic_impls)*

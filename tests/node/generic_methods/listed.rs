@@ -78,8 +78,8 @@ impl Shelf {
     }
 
     #[distributed]
-    fn plain(&self) -> u8 {
-        9
+    fn plain<Item: Into<u8>, I: IntoIterator<Item = u8>>(&self, first: Item, more: I) -> u8 {
+        first.into() + more.into_iter().sum::<u8>()
     }
 }
 
@@ -121,7 +121,7 @@ async fn use_each_method(shelf: ActorRef<Shelf>) {
     assert_eq!(shelf.widen(5u16).await.unwrap(), (5, 2));
     assert_eq!(shelf.repeat(6u8).await.unwrap().try_collect::<Vec<_>>().await.unwrap(), [6, 6]);
     assert_eq!(shelf.size::<u16>("tea").await.unwrap(), 6);
-    assert_eq!(shelf.plain().await.unwrap(), 9);
+    assert_eq!(shelf.plain(true, [8]).await.unwrap(), 9);
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Generic methods under `#[local]`.
 
-use std::{error::Error, fmt::Display};
+use std::{error::Error, fmt::Display, sync::Arc};
 
 use distributed_actor::{ActorRef, CallError, Node, SystemError, distributed_actor};
 use tokio::sync::oneshot;
@@ -33,6 +33,19 @@ impl Index {
     }
 
     #[local]
+    async fn measure<T>(&self, shared: &Arc<T>) -> usize
+    where
+        T: ?Sized + Sync,
+    {
+        size_of_val::<T>(shared)
+    }
+
+    #[local]
+    fn count<N: Into<usize>>(&self, words: impl Iterator<Item = impl AsRef<str>>, start: fn() -> N) -> usize {
+        words.fold(start().into(), |sum, word| sum + word.as_ref().len())
+    }
+
+    #[local]
     fn zeros<const N: usize>(&self) -> [u8; N] {
         [0; N]
     }
@@ -50,6 +63,8 @@ async fn use_each_method(index: ActorRef<Index>) {
     }
     assert_eq!(index.joined("-", [1, 2]).await.unwrap(), "1-2");
     assert_eq!(index.joined("-", ["a", "b"]).await.unwrap(), "a-b");
+    assert_eq!(index.measure(&Arc::<str>::from("tea")).await.unwrap(), 3);
+    assert_eq!(index.count("a bc".split(' '), || 1u8).await.unwrap(), 4);
     assert_eq!(index.zeros::<2>().await.unwrap(), [0, 0]);
     let (sender, sent) = oneshot::channel();
     index.later(|length| async move { sender.send(length) }).send().unwrap();

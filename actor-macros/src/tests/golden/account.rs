@@ -597,12 +597,12 @@ const _: () = {
         }
     }
     #[cfg(unix)]
-    static __open_entry: ::distributed_actor::__macro::ConstructorEntry<
+    static __open_entry0: ::distributed_actor::__macro::ConstructorEntry<
         <shop::Account as ::distributed_actor::__macro::Callable>::System,
     > = ::distributed_actor::__macro::ConstructorEntry::of::<shop::Account, __open>();
     #[cfg(unix)]
     ::distributed_actor::__macro::inventory::submit! {
-        ::distributed_actor::__macro::RegisteredConstructor(& __open_entry)
+        ::distributed_actor::__macro::RegisteredConstructor(& __open_entry0)
     }
     #[cfg(unix)]
     impl shop::Account {
