@@ -11,14 +11,16 @@ use actor_wire::{drop_safely, runtime::EnterGuard};
 
 use super::{
     ActorType, CellState, Envelope, StateOwner,
+    final_state::{FinalState, KeptId},
     input_calls::InputCalls,
     mailbox::Mailbox,
+    plain_ends::PlainEnd,
     references::References,
     resigned::resign,
     task::{ActorTask, Rest},
 };
 use crate::{
-    ActorSystem, BoxFuture, DeadLetter, Ending, ExitReason, MethodInfo, SystemError, Terminated, WeakAnyLocal,
+    ActorSystem, BoxFuture, DeadLetter, ExitReason, MethodInfo, SystemError, Terminated, WeakAnyLocal,
     call::{
         enqueue::Stop,
         frame::PanicText,
@@ -611,13 +613,18 @@ impl<S: ActorSystem> ActorCell<S> {
             Some(node) if is_work => Some(node.count_ending(&self.id)),
             _ => None,
         };
-        if !keeps_id {
+        let id = if !keeps_id {
             self.resign_id();
-        }
+            KeptId::No
+        } else if has_remains || self.has_on_stop() {
+            KeptId::ForRemains
+        } else {
+            KeptId::ForDrop(PlainEnd::begin(self.me.clone()))
+        };
         if self.has_on_stop() {
             let hook = StopHookRun::of(self);
             let mut final_state =
-                DropInLoop(Some(FinalState { state: Some(state), core: Some(self.shared_core()), counted, keeps_id }));
+                DropInLoop(Some(FinalState { state: Some(state), core: Some(self.shared_core()), counted, id }));
             // The thread of a dispatcher ends with its last handle, which may be that of this cell.
             let dispatcher = self.dispatcher().cloned();
             let stopped = async move {
@@ -638,7 +645,7 @@ impl<S: ActorSystem> ActorCell<S> {
             state.ending = counted;
             return self.run_soon(state);
         }
-        let final_state = FinalState { state: Some(state), core, counted, keeps_id };
+        let final_state = FinalState { state: Some(state), core, counted, id };
         if is_elsewhere { self.run_soon(Box::new(RunOnce(move || drop(final_state)))) } else { drop(final_state) }
     }
 
@@ -661,32 +668,5 @@ impl<S: ActorSystem> ActorCell<S> {
 impl<S: ActorSystem> Drop for ActorCell<S> {
     fn drop(&mut self) {
         self.end_unreferenced(DropState::SoonIfWork);
-    }
-}
-
-/// The rest of an actor without references. Dropping it completes the actor's end.
-struct FinalState<S: ActorSystem> {
-    state: Option<Box<CellState<S>>>,
-    /// Set if the actor keeps its id, has listeners, or may have to wait for tasks or children.
-    core: Option<CellCore<S>>,
-    counted: Option<Arc<Ending>>,
-    /// `true` if the actor has not given its id back yet.
-    keeps_id: bool,
-}
-
-impl<S: ActorSystem> Drop for FinalState<S> {
-    fn drop(&mut self) {
-        let remains = CellState::end(self.state.take());
-        if let Some(core) = self.core.take() {
-            let counted = self.counted.take();
-            let keeps_id = self.keeps_id;
-            remains.when_gone(&core.clone(), None, move || {
-                if keeps_id {
-                    resign(&core.system, &core.id);
-                }
-                core.announce(&ActorEnd::of(Terminated::Stopped, None), &mut None);
-                drop(counted);
-            });
-        }
     }
 }

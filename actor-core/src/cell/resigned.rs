@@ -18,7 +18,14 @@ static WAITING: AtomicUsize = AtomicUsize::new(0);
 #[inline]
 pub(super) fn resign<S: ActorSystem>(system: &S, id: &S::ActorId) {
     system.resign_id(id);
-    if system.internals().is_none() && WAITING.load(SeqCst) > 0 {
+    if system.internals().is_none() {
+        wake_shutdowns();
+    }
+}
+
+/// Lets each shutdown that waits look at its actors again.
+pub(super) fn wake_shutdowns() {
+    if WAITING.load(SeqCst) > 0 {
         RESIGNED.notify_waiters();
     }
 }

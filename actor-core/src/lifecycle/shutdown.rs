@@ -7,8 +7,13 @@ use tokio::sync::oneshot;
 
 use super::{draining::Drain, stopping::stop_parents_first};
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, CallScope, Settings, WeakAnyLocal, cell::resigned::await_resigned, in_method,
-    poll_without_budget, scheduler::pool::ReadyPool,
+    ActorSystem, AnyLocal, BoxFuture, CallScope, Settings, WeakAnyLocal,
+    cell::{
+        plain_ends::{await_plain_ends, has_other_ends},
+        resigned::await_resigned,
+    },
+    in_method, poll_without_budget,
+    scheduler::pool::ReadyPool,
 };
 
 /// Time for the messages that hooks have sent, if the drain time is used up.
@@ -99,6 +104,7 @@ impl<S: ActorSystem> PlainSystem<S> {
         let deadline = after(END_TIME_MAX);
         until(self, deadline, await_stopped(actors)).await;
         until(self, deadline, self.await_unreferenced()).await;
+        until(self, deadline, await_plain_ends((self.actors)())).await;
     }
 }
 
@@ -116,7 +122,7 @@ impl<S: ActorSystem> ShutdownSteps<S> for PlainSystem<S> {
     }
 
     fn has_unreferenced(&self) -> bool {
-        (self.actors)().iter().any(WeakAnyLocal::is_gone)
+        has_other_ends(&self.actors)
     }
 
     fn await_unreferenced(&self) -> BoxFuture<'_, bool> {

@@ -133,3 +133,47 @@ fn pool_of<A: DistributedActor<System = Station>>(station: &Station, workers: Ve
     let workers = Mutex::new(workers);
     spawn_pool(station, count, move || workers.lock().unwrap().pop().unwrap())
 }
+
+/// Runs a closure in its `Drop`.
+struct Last(Box<dyn FnMut() + Send>);
+
+#[distributed_actor(system = Station)]
+impl Last {}
+
+impl Drop for Last {
+    fn drop(&mut self) {
+        (self.0)();
+    }
+}
+
+struct Waver(std::sync::mpsc::Sender<()>);
+
+#[distributed_actor(system = Station)]
+impl Waver {
+    #[on_stop]
+    fn wave(&mut self) {
+        let _ = self.0.send(());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_blocked_drop_does_not_hold_up_the_hook_of_another_actor() {
+    let station = Station::new();
+    let (wave, waved) = std::sync::mpsc::channel();
+    let (report, mut saw_hook) = mpsc::unbounded_channel();
+    let _waver = spawn(&station, Waver(wave));
+    drop(spawn(&station, Last(Box::new(move || report.send(waved.recv_timeout(HUNG_AFTER)).unwrap()))));
+    let actors = station.actors.clone();
+    shutdown(&station, Duration::ZERO, move || actors.lock().unwrap().values().cloned().collect()).await;
+    assert_eq!(saw_hook.recv().await, Some(Ok(())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_drops_many_released_actors() {
+    let station = Station::new();
+    let released: Vec<_> = (0..50_000).map(|_| spawn(&station, Last(Box::new(|| ())))).collect();
+    drop(released);
+    let actors = station.actors.clone();
+    shutdown(&station, Duration::from_secs(1), move || actors.lock().unwrap().values().cloned().collect()).await;
+    assert_eq!(station.actors.lock().unwrap().len(), 0);
+}

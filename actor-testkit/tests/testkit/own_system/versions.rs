@@ -111,3 +111,22 @@ async fn the_trace_and_the_credential_travel_beside_the_types() {
         }
     }
 }
+
+struct Mirror;
+
+#[distributed_actor(system = Station)]
+impl Mirror {
+    #[distributed(for T in [u32, i32])]
+    fn show<T: ToString>(&self, value: T) -> String {
+        value.to_string()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_instances_of_a_generic_method_are_told_apart() {
+    let pair = Pair::new().await;
+    let local = spawn(&pair.server, Mirror);
+    let mirror = pair.remote::<Mirror>(local.id());
+    assert_eq!(mirror.show(181u32).await.unwrap(), "181");
+    assert_eq!(mirror.show(-91i32).await.unwrap(), "-91");
+}
