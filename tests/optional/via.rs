@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use actor_testkit::{Network, remote};
 use distributed_actor::{
-    ActorRef, Bytes, MemoryStore, Node, Streaming, SystemError, Via, distributed_actor,
+    ActorRef, Bytes, MemoryStore, Node, Outcome, Streaming, SystemError, Via, distributed_actor,
     error::CodecError,
     system::{Codec, DecodeContext, DecodeLimits, EncodeBuffer, Postcard, Protobuf, encode_result},
 };
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::support::system;
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct Order {
+pub struct Order {
     #[prost(map = "string, uint32", tag = "1")]
     items: HashMap<String, u32>,
 }
@@ -32,7 +32,7 @@ enum Tagged {
     Placed { order: Sent },
 }
 
-enum Broken {}
+pub enum Broken {}
 
 impl Codec<u8> for Broken {
     fn encode(_: &u8, _: &mut EncodeBuffer) -> Result<(), CodecError> {
@@ -69,6 +69,12 @@ impl Shelf {
 
     #[distributed]
     fn bytes(&self, _bytes: Vec<u8>) {}
+
+    #[distributed]
+    fn pair(&self, _pair: (Sent, Via<Protobuf, u32>)) {}
+
+    #[distributed]
+    fn behind(&self, _pair: Option<(Via<Broken, u8>, u32)>) {}
 }
 
 #[tokio::test]
@@ -140,6 +146,12 @@ mod later {
         pub fn count(&self, _count: Via<Protobuf, i32>) {}
 
         #[distributed]
+        pub fn pair(&self, _pair: (Sent, Via<Protobuf, i32>)) {}
+
+        #[distributed]
+        pub fn behind(&self, _pair: Option<(Via<Broken, u8>, i32)>) {}
+
+        #[distributed]
         pub fn bytes(&self, _bytes: Via<Protobuf, Vec<u8>>) {}
     }
 }
@@ -150,6 +162,8 @@ async fn another_version_of_the_message_passes_and_another_type_does_not() {
     let other = ActorRef::<later::Shelf>::resolve(shelf.system(), *shelf.id()).unwrap();
     other.put(Some(Via::new(later::Order { is_gift: true }))).await.unwrap();
     assert_eq!(shelf.all().await.unwrap().try_collect::<Vec<_>>().await.unwrap(), [order(0)]);
+    assert_eq!(system(other.pair((order(1), Via::new(-1))).await).outcome(), Outcome::NotExecuted);
+    assert_eq!(system(other.behind(None).await).outcome(), Outcome::NotExecuted);
     assert!(matches!(system(other.count(Via::new(-1)).await), SystemError::SignatureMismatch { .. }));
     assert!(matches!(system(other.bytes(Via::new(vec![1])).await), SystemError::SignatureMismatch { .. }));
 }

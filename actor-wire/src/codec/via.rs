@@ -14,12 +14,14 @@ use std::{
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
-use super::{Codec, CodecError, DecodeContext, DecodeMemory, EncodeBuffer, Trial};
+use super::{Codec, CodecError, DecodeContext, DecodeMemory, EncodeBuffer, Trial, schema::is_made_up};
 
 /// The name by which the tracer recognizes this type.
 pub(super) const VIA: &str = "actor_core::Via";
 /// A gateway passes the bytes on unseen, so its clients could otherwise forge references.
 pub(super) const NO_REFERENCES: &str = "a `Via` cannot hold a reference or a stream: pass it as an argument of its own";
+/// The bytes of a made-up value. With `Protobuf`, they are an empty message.
+const MADE_UP: &[u8] = &[0];
 /// The levels of nesting that a `Via` may have in any case, unless the limit for all values is lower.
 const DEPTH_MIN: u32 = 256;
 
@@ -31,32 +33,44 @@ const DEPTH_MIN: u32 = 256;
 #[doc = include_str!("../examples/via.md")]
 ///
 /// # Limits
-/// - Nodes compare only the names of `Q` and `T`, and refuse a call if those differ. Whether `T` may gain a field is up to `Q`.
+/// - Nodes compare only the names of `Q` and `T`, and refuse a call if those differ. Whether `T` may change is up to `Q`.
+///   `Postcard` has no rules for that inside a `Via`, and may misread a changed type.
 /// - The value cannot hold an actor reference or a stream.
 /// - Its bytes count for the limits of the message, and `Q` gets the node's [`DecodeLimits`](crate::DecodeLimits) in its context.
 ///   The value may nest an eighth as deep as those say, or 256 levels if that is more. A further `Via` inside it gets half of that.
-/// - `prost` has its own limit of 100 levels, and does not report the memory that a decoded message takes.
+/// - `prost` has its own limit of 100 levels. **The limit on the heap counts only its encoded bytes,** because it does not report what it
+///   allocates. Two bytes can stand for one element of a repeated field, however large its struct is.
+/// - An idempotency key compares the bytes, so a retry has to give the same ones. Let `prost` generate a `BTreeMap` for each map.
 /// - To a gateway or a store, the value is a byte string. With `Protobuf`, that begins with the message's length, as a varint.
 pub struct Via<Q, T> {
-    value: T,
+    /// `None` only in a value that the tracer has made up, which has to succeed in order to see what follows it.
+    value: Option<T>,
     encoding: PhantomData<fn() -> Q>,
 }
 
 impl<Q, T> Via<Q, T> {
     /// Wraps a value.
     pub const fn new(value: T) -> Self {
-        Self { value, encoding: PhantomData }
+        Self { value: Some(value), encoding: PhantomData }
     }
 
     /// Returns the value.
     pub fn into_inner(self) -> T {
-        self.value
+        present(self.value)
     }
+}
+
+#[allow(clippy::expect_used, reason = "the tracer catches the panic of a `Deserialize` that reads its made-up value")]
+fn present<T>(value: Option<T>) -> T {
+    value.expect("this `Via` is made up, and has no value")
 }
 
 impl<Q: Codec<T>, T> Serialize for Via<Q, T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let bytes = encode_alone(&|out| Q::encode(&self.value, out)).map_err(ser::Error::custom)?;
+        let bytes = match &self.value {
+            Some(value) => encode_alone(&|out| Q::encode(value, out)).map_err(ser::Error::custom)?,
+            None => MADE_UP.into(),
+        };
         serializer.serialize_newtype_struct(VIA, &bytes)
     }
 }
@@ -92,6 +106,9 @@ impl<'de, Q: Codec<T>, T> de::Visitor<'de> for ViaVisitor<Q, T> {
 
     fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<Via<Q, T>, D::Error> {
         let bytes = Bytes::deserialize(deserializer)?;
+        if is_made_up() {
+            return Ok(Via { value: decode_alone::<Q, T>(MADE_UP.into()).ok(), encoding: PhantomData });
+        }
         let failed = |why| de::Error::custom(format_args!("the bytes are no `{}`: {why}", type_name::<T>()));
         decode_alone::<Q, T>(bytes).map(Via::new).map_err(failed)
     }
@@ -170,13 +187,13 @@ impl<Q, T> Deref for Via<Q, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
-        &self.value
+        present(self.value.as_ref())
     }
 }
 
 impl<Q, T> DerefMut for Via<Q, T> {
     fn deref_mut(&mut self) -> &mut T {
-        &mut self.value
+        present(self.value.as_mut())
     }
 }
 
@@ -184,7 +201,7 @@ impl<Q, T> DerefMut for Via<Q, T> {
 
 impl<Q, T: Clone> Clone for Via<Q, T> {
     fn clone(&self) -> Self {
-        Self::new(self.value.clone())
+        Self { value: self.value.clone(), encoding: PhantomData }
     }
 }
 
@@ -196,7 +213,7 @@ impl<Q, T: Default> Default for Via<Q, T> {
 
 impl<Q, T: fmt::Debug> fmt::Debug for Via<Q, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.value.fmt(f)
+        T::fmt(self, f)
     }
 }
 
