@@ -35,7 +35,7 @@ macro_rules! session {
                 }
             }
 
-            pub async fn asked(system: &$system) -> u8 {
+            pub(super) async fn asked(system: &$system) -> u8 {
                 let session = spawn(system, Session);
                 (session.downgrade(), *session.id()).ask().await
             }

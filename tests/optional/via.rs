@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::support::system;
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Order {
+struct Order {
     #[prost(map = "string, uint32", tag = "1")]
     items: HashMap<String, u32>,
 }
@@ -32,7 +32,7 @@ enum Tagged {
     Placed { order: Sent },
 }
 
-pub enum Broken {}
+enum Broken {}
 
 impl Codec<u8> for Broken {
     fn encode(_: &u8, _: &mut EncodeBuffer) -> Result<(), CodecError> {
@@ -130,29 +130,29 @@ mod later {
     use super::*;
 
     #[derive(prost::Message)]
-    pub struct Order {
+    pub(super) struct Order {
         #[prost(bool, tag = "2")]
-        pub is_gift: bool,
+        pub(super) is_gift: bool,
     }
 
-    pub struct Shelf;
+    pub(super) struct Shelf;
 
     #[distributed_actor(name = "via::Shelf")]
     impl Shelf {
         #[distributed]
-        pub fn put(&self, _order: Option<Via<Protobuf, Order>>) {}
+        pub(super) fn put(&self, _order: Option<Via<Protobuf, Order>>) {}
 
         #[distributed]
-        pub fn count(&self, _count: Via<Protobuf, i32>) {}
+        pub(super) fn count(&self, _count: Via<Protobuf, i32>) {}
 
         #[distributed]
-        pub fn pair(&self, _pair: (Sent, Via<Protobuf, i32>)) {}
+        pub(super) fn pair(&self, _pair: (Sent, Via<Protobuf, i32>)) {}
 
         #[distributed]
-        pub fn behind(&self, _pair: Option<(Via<Broken, u8>, i32)>) {}
+        pub(super) fn behind(&self, _pair: Option<(Via<Broken, u8>, i32)>) {}
 
         #[distributed]
-        pub fn bytes(&self, _bytes: Via<Protobuf, Vec<u8>>) {}
+        pub(super) fn bytes(&self, _bytes: Via<Protobuf, Vec<u8>>) {}
     }
 }
 
