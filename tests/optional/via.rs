@@ -74,7 +74,7 @@ impl Shelf {
     fn pair(&self, _pair: (Sent, Via<Protobuf, u32>)) {}
 
     #[distributed]
-    fn behind(&self, _pair: Option<(Via<Broken, u8>, u32)>) {}
+    fn behind(&self, _pair: Option<(Sent, u32)>) {}
 }
 
 #[tokio::test]
@@ -149,7 +149,7 @@ mod later {
         pub(super) fn pair(&self, _pair: (Sent, Via<Protobuf, i32>)) {}
 
         #[distributed]
-        pub(super) fn behind(&self, _pair: Option<(Via<Broken, u8>, i32)>) {}
+        pub(super) fn behind(&self, _pair: Option<(Sent, i32)>) {}
 
         #[distributed]
         pub(super) fn bytes(&self, _bytes: Via<Protobuf, Vec<u8>>) {}
@@ -200,6 +200,8 @@ fn nesting_and_further_bytes_are_refused() {
         }
         reread::<Doll>(&Some(bytes), DecodeLimits::default())
     };
+    let doll = (0..100).fold(Doll(None), |inner, _| Doll(Some(Box::new(inner.into()))));
+    assert!(encode_result::<Postcard, _>("", &doll).unwrap_err().to_string().contains("nested"));
     assert_eq!(nested(4), Ok(()));
     assert!(nested(5_000).unwrap_err().contains("nested"));
     let error = reread::<Sent>(&Bytes::from_static(&[0, 9, 9]), DecodeLimits::default()).unwrap_err();

@@ -2,6 +2,7 @@
 
 use std::{
     any::type_name,
+    cell::Cell,
     fmt,
     marker::PhantomData,
     ops::{Deref, DerefMut},
@@ -14,16 +15,23 @@ use std::{
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
-use super::{Codec, CodecError, DecodeContext, DecodeMemory, EncodeBuffer, Trial, schema::is_made_up};
+use super::{Codec, CodecError, DecodeContext, DecodeMemory, EncodeBuffer, Trial};
+use crate::OnDrop;
 
 /// The name by which the tracer recognizes this type.
 pub(super) const VIA: &str = "actor_core::Via";
 /// A gateway passes the bytes on unseen, so its clients could otherwise forge references.
 pub(super) const NO_REFERENCES: &str = "a `Via` cannot hold a reference or a stream: pass it as an argument of its own";
-/// The bytes of a made-up value. With `Protobuf`, they are an empty message.
-const MADE_UP: &[u8] = &[0];
 /// The levels of nesting that a `Via` may have in any case, unless the limit for all values is lower.
 const DEPTH_MIN: u32 = 256;
+/// How many values of this type a sender nests. Each has an encoder of its own, which counts its levels from 0.
+const NESTED_MAX: u32 = 4;
+const TOO_NESTED: &str = "too many values of the type `Via` are nested in each other";
+
+thread_local! {
+    /// The number of such values that this thread is encoding.
+    static NESTED: Cell<u32> = const { Cell::new(0) };
+}
 
 /// A value that travels in the encoding `Q`, such as a message of `prost`, which has no serde.
 ///
@@ -35,48 +43,49 @@ const DEPTH_MIN: u32 = 256;
 /// # Limits
 /// - Nodes compare only the names of `Q` and `T`, and refuse a call if those differ. Whether `T` may change is up to `Q`.
 ///   `Postcard` has no rules for that inside a `Via`, and may misread a changed type.
+/// - To learn the structure around a `Via`, a node lets `Q` decode a zero byte, which is an empty message with `Protobuf`. If `Q` refuses
+///   such bytes, the rest of a tuple has an [unknown structure](crate::Postcard#other-versions-of-a-type), and the other fields of a struct
+///   may pass for optional.
 /// - The value cannot hold an actor reference or a stream.
 /// - Its bytes count for the limits of the message, and `Q` gets the node's [`DecodeLimits`](crate::DecodeLimits) in its context.
-///   The value may nest an eighth as deep as those say, or 256 levels if that is more. A further `Via` inside it gets half of that.
+///   The value may nest an eighth as deep as those say, or 256 levels if that is more. A further `Via` inside it gets half of that, and
+///   at most four can be nested.
 /// - `prost` has its own limit of 100 levels. **The limit on the heap counts only its encoded bytes,** because it does not report what it
 ///   allocates. Two bytes can stand for one element of a repeated field, however large its struct is.
 /// - An idempotency key compares the bytes, so a retry has to give the same ones. Let `prost` generate a `BTreeMap` for each map.
 /// - To a gateway or a store, the value is a byte string. With `Protobuf`, that begins with the message's length, as a varint.
 pub struct Via<Q, T> {
-    /// `None` only in a value that the tracer has made up, which has to succeed in order to see what follows it.
-    value: Option<T>,
+    value: T,
     encoding: PhantomData<fn() -> Q>,
 }
 
 impl<Q, T> Via<Q, T> {
     /// Wraps a value.
     pub const fn new(value: T) -> Self {
-        Self { value: Some(value), encoding: PhantomData }
+        Self { value, encoding: PhantomData }
     }
 
     /// Returns the value.
     pub fn into_inner(self) -> T {
-        present(self.value)
+        self.value
     }
-}
-
-#[allow(clippy::expect_used, reason = "the tracer catches the panic of a `Deserialize` that reads its made-up value")]
-fn present<T>(value: Option<T>) -> T {
-    value.expect("this `Via` is made up, and has no value")
 }
 
 impl<Q: Codec<T>, T> Serialize for Via<Q, T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let bytes = match &self.value {
-            Some(value) => encode_alone(&|out| Q::encode(value, out)).map_err(ser::Error::custom)?,
-            None => MADE_UP.into(),
-        };
+        let bytes = encode_alone(&|out| Q::encode(&self.value, out)).map_err(ser::Error::custom)?;
         serializer.serialize_newtype_struct(VIA, &bytes)
     }
 }
 
 /// Encodes a value into bytes of its own. Fails if it holds a reference or a stream.
 fn encode_alone(encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>) -> Result<Bytes, CodecError> {
+    let outer = NESTED.get();
+    if outer >= NESTED_MAX {
+        return Err(CodecError::new(TOO_NESTED));
+    }
+    NESTED.set(outer + 1);
+    let _restore = OnDrop(|| NESTED.set(outer));
     Trial::run(|| {
         // An outer trial may have met references beside the value. It repeats an encoding that has made this check.
         let had_met_any = Trial::has_met_any();
@@ -106,9 +115,6 @@ impl<'de, Q: Codec<T>, T> de::Visitor<'de> for ViaVisitor<Q, T> {
 
     fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<Via<Q, T>, D::Error> {
         let bytes = Bytes::deserialize(deserializer)?;
-        if is_made_up() {
-            return Ok(Via { value: decode_alone::<Q, T>(MADE_UP.into()).ok(), encoding: PhantomData });
-        }
         let failed = |why| de::Error::custom(format_args!("the bytes are no `{}`: {why}", type_name::<T>()));
         decode_alone::<Q, T>(bytes).map(Via::new).map_err(failed)
     }
@@ -141,7 +147,7 @@ fn inner_context() -> Result<(DecodeContext, Arc<CountedHeap>), CodecError> {
     let depth = limits.depth_max;
     limits.depth_max = if is_nested { depth / 2 } else { depth.min(DEPTH_MIN).max(depth / 8) };
     if limits.depth_max == 0 {
-        return Err(CodecError::new("too many values of the type `Via` are nested in each other"));
+        return Err(CodecError::new(TOO_NESTED));
     }
     let heap = Arc::new(CountedHeap { outer, taken: AtomicUsize::new(0) });
     let context = DecodeContext::new(InVia).with_limits(limits).with_memory(heap.clone());
@@ -187,13 +193,13 @@ impl<Q, T> Deref for Via<Q, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
-        present(self.value.as_ref())
+        &self.value
     }
 }
 
 impl<Q, T> DerefMut for Via<Q, T> {
     fn deref_mut(&mut self) -> &mut T {
-        present(self.value.as_mut())
+        &mut self.value
     }
 }
 
@@ -201,7 +207,7 @@ impl<Q, T> DerefMut for Via<Q, T> {
 
 impl<Q, T: Clone> Clone for Via<Q, T> {
     fn clone(&self) -> Self {
-        Self { value: self.value.clone(), encoding: PhantomData }
+        Self::new(self.value.clone())
     }
 }
 
@@ -213,7 +219,7 @@ impl<Q, T: Default> Default for Via<Q, T> {
 
 impl<Q, T: fmt::Debug> fmt::Debug for Via<Q, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        T::fmt(self, f)
+        self.value.fmt(f)
     }
 }
 

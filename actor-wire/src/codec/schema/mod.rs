@@ -32,5 +32,5 @@ pub(super) use self::{
     follows::FOLLOWS,
     read::read,
     shape::{Finding, Quirk},
-    trace::{panic_hook::is_made_up, trace, trace_for_writing},
+    trace::{trace, trace_for_writing},
 };

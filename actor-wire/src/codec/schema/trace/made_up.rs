@@ -11,6 +11,7 @@ use crate::codec::{
     postcard::Fault,
     schema::shape::{HasDefault, Member, Shape},
     source::{Entered, Following, Form, Name, Parts, Source, Type, Want},
+    via::VIA,
 };
 
 /// A longer tuple or array is not traced: its structure stays unknown.
@@ -26,6 +27,8 @@ const STRINGS: [&str; 21] = [
     "1.0.0", "/", "text/plain", "#000000",
 ];
 const BYTES: [&[u8]; 10] = [&[1], &[], &[1; 16], &[1; 4], &[1; 8], &[1; 12], &[1; 20], &[1; 24], &[1; 32], &[1; 64]];
+/// The first bytes that a `Via` is given. `Protobuf` accepts none of the others.
+const EMPTY_MESSAGE: &[u8] = &[0];
 
 /// Returns how many made-up values there are for this shape.
 pub(super) fn candidates(shape: Option<&Shape>) -> usize {
@@ -106,7 +109,11 @@ impl<'de> Source<'de> for Tracer {
                 return self.candidate(at, shape).map(|value| Token::Text(STRINGS[value]));
             }
             Want::Any | Want::Ignored | Want::Identifier | Want::Simple(_) => return Err(self.needs_names(at)),
-            Want::Bytes => return self.candidate(at, Shape::Bytes).map(|value| Token::Bytes(BYTES[value])),
+            Want::Bytes => {
+                let value = self.candidate(at, Shape::Bytes)?;
+                let bytes = if value == 0 && self.at(at).is_in_via { EMPTY_MESSAGE } else { BYTES[value] };
+                return Ok(Token::Bytes(bytes));
+            }
             Want::List | Want::Map => return self.list(parts),
             Want::Tuple | Want::TupleStruct => return self.tuple(parts),
             Want::Struct | Want::StructVariant => {
@@ -127,7 +134,10 @@ impl<'de> Source<'de> for Tracer {
             Want::Newtype => {
                 let node = self.type_at(at, parts.ty.name, parts.name, 1);
                 match self.shape(node, |tracer| Shape::newtype(parts.name, parts.ty.name, tracer.node())) {
-                    Shape::Newtype(_, inner) => inner,
+                    Shape::Newtype(_, inner) => {
+                        self.at(inner).is_in_via = parts.name == VIA;
+                        inner
+                    }
                     _ => return Err(self.refuse(at)),
                 }
             }

@@ -170,6 +170,8 @@ struct TracedNode {
     /// `true` if a part had not been seen when this run began.
     is_incomplete: bool,
     was_read: bool,
+    /// `true` for the bytes of a `Via`.
+    is_in_via: bool,
     /// `true` if the type asks what comes next.
     needs_names: bool,
     /// `true` if the visitor of a struct is neither derived nor one of serde's own.

@@ -27,11 +27,6 @@ pub(in crate::codec::schema) fn quiet(ty: &'static str) -> OnDrop<impl FnMut()> 
     OnDrop(move || TRACED.set(outer))
 }
 
-/// Returns `true` while this thread gives made-up values to a type.
-pub(in crate::codec) fn is_made_up() -> bool {
-    TRACED.get().is_some()
-}
-
 /// Wraps the current hook, unless that is the wrapper. The program may have set another one since the last time.
 fn wrap() {
     let mut wrapper = lock(&WRAPPER);
