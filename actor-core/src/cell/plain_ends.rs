@@ -44,8 +44,14 @@ pub(crate) fn has_other_ends<S: ActorSystem>(list: impl FnOnce() -> Vec<WeakAnyL
     list().iter().any(|actor| actor.is_gone() && !plain.contains(&actor.0.as_ptr().addr()))
 }
 
-/// Waits until those of `actors` that are in this table have ended.
-pub(crate) async fn await_plain_ends<S: ActorSystem>(actors: Vec<WeakAnyLocal<S>>) {
+/// Keeps the actors that are in this table.
+pub(crate) fn retain_plain_ends<S: ActorSystem>(actors: &mut Vec<WeakAnyLocal<S>>) {
+    let cells = lock(&CELLS);
+    actors.retain(|actor| cells.contains(&actor.0.as_ptr().addr()));
+}
+
+/// Waits until none of `actors` is in this table.
+pub(crate) async fn await_plain_ends<S: ActorSystem>(actors: &[WeakAnyLocal<S>]) {
     for actor in actors {
         loop {
             let removed = REMOVED.notified();

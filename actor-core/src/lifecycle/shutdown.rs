@@ -9,7 +9,7 @@ use super::{draining::Drain, stopping::stop_parents_first};
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, CallScope, Settings, WeakAnyLocal,
     cell::{
-        plain_ends::{await_plain_ends, has_other_ends},
+        plain_ends::{await_plain_ends, has_other_ends, retain_plain_ends},
         resigned::await_resigned,
     },
     in_method, poll_without_budget,
@@ -104,7 +104,23 @@ impl<S: ActorSystem> PlainSystem<S> {
         let deadline = after(END_TIME_MAX);
         until(self, deadline, await_stopped(actors)).await;
         until(self, deadline, self.await_unreferenced()).await;
-        until(self, deadline, await_plain_ends((self.actors)())).await;
+        self.await_drops(deadline).await;
+    }
+
+    /// Waits for the actors that have only their `Drop` left. Many of them get more time while they make progress.
+    async fn await_drops(&self, mut deadline: Instant) {
+        let latest = after(Shutdown::<S>::hook_time(self.system.settings()));
+        let mut actors = (self.actors)();
+        retain_plain_ends(&mut actors);
+        while !actors.is_empty() {
+            let before = actors.len();
+            until(self, deadline, await_plain_ends(&actors)).await;
+            retain_plain_ends(&mut actors);
+            if actors.len() == before || now() >= latest {
+                return;
+            }
+            deadline = after(END_TIME_MAX);
+        }
     }
 }
 
