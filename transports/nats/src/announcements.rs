@@ -6,6 +6,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use actor_transport::TransportError;
+use actor_wire::Pauses;
 use async_nats::ServerInfo;
 use serde_json::json;
 use tokio::{
@@ -16,9 +17,8 @@ use tokio::{
 
 use crate::servers::{CONNECT_TIME_MAX, Servers};
 
-/// The pause after the first failure, which doubles up to the longest.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// The pauses between attempts that fail in a row.
+const PAUSES: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(60));
 /// After this time without a message, the server is pinged, and after twice this time the connection is given up.
 const QUIET_MAX: Duration = Duration::from_secs(30);
 const LINE_LENGTH_MAX: u64 = 1 << 16;
@@ -31,16 +31,15 @@ type Stream = BufReader<Box<dyn Socket>>;
 
 /// Passes on what the server at `authority` announces, until the future is dropped.
 pub(crate) async fn follow(servers: Arc<Servers>, authority: String) {
-    let mut pause = FIRST_PAUSE;
+    let mut pauses = PAUSES;
     loop {
         let ended = match timeout(CONNECT_TIME_MAX, connect(&servers, &authority)).await {
-            Ok(Ok(stream)) => listen(&servers, stream).await.map_err(TransportError::from),
+            Ok(Ok(stream)) => listen(&servers, stream, &mut pauses).await.map_err(TransportError::from),
             Ok(Err(error)) => Err(error),
             Err(late) => Err(io::Error::from(late).into()),
         };
         tracing::debug!(?ended, "no longer hears which NATS servers join the cluster");
-        sleep(pause).await;
-        pause = PAUSE_MAX.min(pause * 2);
+        sleep(pauses.take()).await;
     }
 }
 
@@ -85,7 +84,7 @@ async fn encrypted(_: &Servers, _: &str, _: Box<dyn Socket>) -> Result<Box<dyn S
 }
 
 /// Passes on announcements and answers pings, until the connection fails.
-async fn listen(servers: &Servers, mut stream: Stream) -> io::Result<()> {
+async fn listen(servers: &Servers, mut stream: Stream, pauses: &mut Pauses) -> io::Result<()> {
     let mut line = Vec::new();
     loop {
         if let Ok(read) = timeout(QUIET_MAX, read_line(&mut stream, &mut line)).await {
@@ -98,6 +97,9 @@ async fn listen(servers: &Servers, mut stream: Stream) -> io::Result<()> {
             servers.learn(info.connect_urls);
         } else if line.starts_with(b"PING") {
             send(&mut stream, "PONG\r\n").await?;
+        } else if line.starts_with(b"PONG") {
+            // The server has accepted the login, so the earlier failures are over.
+            *pauses = PAUSES;
         } else if line.starts_with(b"-ERR") {
             return Err(io::Error::other(String::from_utf8_lossy(&line).into_owned()));
         }
@@ -119,4 +121,36 @@ async fn send(stream: &mut Stream, text: &str) -> io::Result<()> {
 /// Parses the line, if it is an `INFO`: the server's greeting, or a later announcement.
 fn info_in(line: &[u8]) -> Option<ServerInfo> {
     serde_json::from_slice(line.strip_prefix(b"INFO")?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{net::TcpListener, time::Instant};
+
+    use super::*;
+    use crate::servers::Access;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_pauses_grow_while_logins_fail_and_begin_anew_after_a_healthy_connection() {
+        // The paused clock jumps to the next timer while a socket is awaited. This keeps its jumps short.
+        tokio::spawn(async {
+            loop {
+                sleep(Duration::from_millis(10)).await;
+                std::thread::sleep(Duration::from_micros(500));
+            }
+        });
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let authority = listener.local_addr().unwrap().to_string();
+        tokio::spawn(follow(Arc::new(Servers::new(&authority, &Access::default())), authority));
+        let mut socket = listener.accept().await.unwrap().0;
+        let mut pauses = Vec::new();
+        for answer in ["-ERR", "-ERR", "-ERR", "PONG", "-ERR"] {
+            socket.write_all(format!("INFO {{}}\r\n{answer}\r\n").as_bytes()).await.unwrap();
+            socket.shutdown().await.unwrap();
+            let ended = Instant::now();
+            socket = listener.accept().await.unwrap().0;
+            pauses.push(ended.elapsed().as_secs());
+        }
+        assert_eq!(pauses, [1, 2, 4, 1, 2]);
+    }
 }
