@@ -26,7 +26,7 @@ impl TransportUnderTest for Certified {
         "quic://127.0.0.1:0".into()
     }
 
-    /// Many handshakes at once overflow the socket's buffer, and QUIC may wait seconds before it sends a lost packet again.
+    /// Where the system keeps the socket's buffer small, many handshakes overflow it. QUIC may then wait seconds to repeat them.
     fn patience(&self) -> Duration {
         Duration::from_secs(20)
     }

@@ -4,10 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use actor_transport::{DialTarget, TransportError};
 use quinn::{
-    ClientConfig, ServerConfig, TransportConfig, VarInt,
+    ClientConfig, ServerConfig, TransportConfig,
     crypto::rustls::{QuicClientConfig, QuicServerConfig},
 };
 use transport_security::{Alpn, Tls};
+
+use crate::congestion::ProbingCubicConfig;
 
 pub(crate) fn client(tls: &Tls, target: &DialTarget) -> Result<ClientConfig, TransportError> {
     let crypto = QuicClientConfig::try_from(tls.client_config_for(Alpn::Node, target)).map_err(unusable)?;
@@ -23,11 +25,15 @@ pub(crate) fn server(tls: &Tls) -> Result<ServerConfig, TransportError> {
     Ok(config)
 }
 
-/// Time without any packet after which a connection is closed, whatever the session says. Incoming connections whose
-/// dialer disappears before the first answer are also kept this long. With quinn's default of 30 s they would pile up.
-const IDLE_MS_MAX: u32 = 10_000;
-/// Idle time after which a keep-alive packet is sent, so that a session may be silent for longer than `IDLE_MS_MAX`.
-const KEEP_ALIVE: Duration = Duration::from_secs(3);
+/// Idle time after which a packet is sent. Only the answer to a packet shows that a peer has crashed, and an idle session
+/// pings less often. It also finds the end of an outage.
+const KEEP_ALIVE: Duration = Duration::from_millis(750);
+
+/// Bytes in flight on one stream, and on all together. A session has up to 24 MiB in flight to one actor, and quinn
+/// returns a stream's credit in eighths.
+const IN_FLIGHT_BYTES_MAX: u32 = 28 << 20;
+/// Bytes that a connection has received and that were not read.
+pub(crate) const UNREAD_BYTES_MAX: u32 = 32 << 20;
 
 /// Streams for large messages in each direction. Up to this many large transfers each have a stream of their own.
 pub(crate) const BULK_STREAMS: u8 = 8;
@@ -35,7 +41,13 @@ pub(crate) const BULK_STREAMS: u8 = 8;
 /// Allows the streams that a session uses: a bidirectional one, and in each direction several for large messages.
 fn transport() -> Arc<TransportConfig> {
     let mut config = TransportConfig::default();
-    config.max_idle_timeout(Some(VarInt::from_u32(IDLE_MS_MAX).into())).keep_alive_interval(Some(KEEP_ALIVE));
+    // The session decides how long a peer may be silent.
+    config.max_idle_timeout(None);
+    config.keep_alive_interval(Some(KEEP_ALIVE));
+    config.congestion_controller_factory(Arc::new(ProbingCubicConfig));
+    config.stream_receive_window(IN_FLIGHT_BYTES_MAX.into());
+    config.send_window(IN_FLIGHT_BYTES_MAX.into());
+    config.receive_window(UNREAD_BYTES_MAX.into());
     config.max_concurrent_bidi_streams(1_u8.into()).max_concurrent_uni_streams(BULK_STREAMS.into());
     config.datagram_receive_buffer_size(None);
     Arc::new(config)

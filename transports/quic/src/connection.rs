@@ -1,51 +1,112 @@
 //! A QUIC connection.
 
-use std::sync::Arc;
+use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 use actor_transport::{
     __private::{Carries, Halves, Proven},
-    Connection,
+    Connection, TransportError,
 };
-use quinn::{Incoming, RecvStream, SendStream, ServerConfig};
+use quinn::{ClientConfig, EndpointConfig, Incoming, RecvStream, SendStream, ServerConfig};
 use transport_security::{CHANNEL_BINDING_LABEL, proof, rustls::pki_types::CertificateDer};
 
 use crate::{
     config::BULK_STREAMS,
-    error::transport_error,
+    drivers::Driver,
+    error::{port_closed, transport_error},
     halves::{QuicReceiver, QuicSender},
-    port::PortUse,
+    peer_ports::PortWatch,
+    port::{OpenPort, PortUse},
+    socket,
 };
 
 const CARRIES: Carries = Carries { bulk_streams: BULK_STREAMS as usize, ..Carries::INTACT };
+
+/// Time in which a failed handshake can repeat its reason.
+const FAILED_HANDSHAKE_TIME: Duration = Duration::from_secs(10);
+
+/// Connects from a port of its own, and checks that the server's certificate fits `host`.
+pub(crate) async fn dial(
+    remote: SocketAddr,
+    host: &str,
+    config: ClientConfig,
+) -> Result<Box<dyn Connection>, TransportError> {
+    let (port, endpoint) = OpenPort::new(socket::dial(remote)?, EndpointConfig::default(), None)?;
+    let watch = port.peers().watch(remote);
+    let begun = port.drivers().begin(|| endpoint.connect_with(config, remote, host));
+    let (connecting, driver) = begun.map_err(|error| TransportError::Other(error.to_string()))?;
+    let handshake = pin!(async {
+        let connection = connecting.await?;
+        let streams = connection.open_bi().await?;
+        Ok((connection, streams))
+    });
+    let (connection, streams) = tokio::select! {
+        biased;
+        result = handshake => result.map_err(transport_error)?,
+        _ = watch.closed.wait() => {
+            // While the watch exists, this sends nothing.
+            drop(port);
+            return Err(port_closed());
+        }
+    };
+    let halves = halves(&connection, streams, port, driver, watch);
+    Ok(CARRIES.established(remote.ip().to_string(), halves, proven(&connection)))
+}
 
 /// Returns a connection whose handshake has not started yet.
 pub(crate) fn accepted(incoming: Incoming, config: Arc<ServerConfig>, port: PortUse) -> Box<dyn Connection> {
     let remote = incoming.remote_address().ip().to_string();
     let handshake = Box::pin(async move {
-        let connection = incoming.accept_with(config).map_err(transport_error)?.await.map_err(transport_error)?;
+        let (connecting, driver) = port.drivers().begin(|| incoming.accept_with(config)).map_err(transport_error)?;
+        let mut unfinished = UnfinishedHandshake(Some(driver.clone()));
+        let connection = connecting.await.map_err(transport_error)?;
         // The stream arrives with its first bytes. The dialer sends first.
         let streams = connection.accept_bi().await.map_err(transport_error)?;
-        Ok((halves(&connection, streams, Some(port)), proven(&connection)))
+        unfinished.0 = None;
+        // Only now is it certain that the peer owns its address.
+        let watch = port.peers().watch(connection.remote_address());
+        Ok((halves(&connection, streams, port, driver, watch), proven(&connection)))
     });
     CARRIES.accepted(remote, handshake)
 }
 
-pub(crate) fn established(connection: &quinn::Connection, streams: (SendStream, RecvStream)) -> Box<dyn Connection> {
-    CARRIES.established(
-        connection.remote_address().ip().to_string(),
-        halves(connection, streams, None),
-        proven(connection),
-    )
+/// Frees the connection of a handshake that fails or is dropped. Without an idle timeout, quinn would forever keep one whose
+/// very first packet has closed it.
+struct UnfinishedHandshake(Option<Driver>);
+
+impl Drop for UnfinishedHandshake {
+    fn drop(&mut self) {
+        if let Some(driver) = &self.0 {
+            driver.end_within(FAILED_HANDSHAKE_TIME);
+        }
+    }
 }
 
 fn halves(
     connection: &quinn::Connection,
     (sender, receiver): (SendStream, RecvStream),
-    port: Option<PortUse>,
+    port: PortUse,
+    driver: Driver,
+    watch: PortWatch,
 ) -> Halves {
-    let receiver = QuicReceiver::new(receiver, connection.clone());
-    let sender = QuicSender::new(sender, connection.clone(), port);
+    let receiver = QuicReceiver::new(receiver, connection.clone(), watch.closed.clone());
+    let sender = QuicSender::new(sender, connection.clone(), watch.closed.clone(), port);
+    tokio::spawn(close_with_peer_port(connection.clone(), driver, watch));
     (Box::new(receiver), Box::new(sender))
+}
+
+/// Closes a connection when the port of its peer is closed.
+async fn close_with_peer_port(connection: quinn::Connection, driver: Driver, watch: PortWatch) {
+    tokio::select! {
+        _ = connection.closed() => return,
+        _ = watch.closed.wait() => {}
+    }
+    // The last packets may have a goodbye, or show that a NAT has given the peer another port.
+    driver.run_once();
+    if connection.close_reason().is_none() && connection.remote_address() == watch.address {
+        connection.close(0_u8.into(), &[]);
+        // While the watch exists, this sends nothing.
+        driver.run_once();
+    }
 }
 
 /// Returns the peer's certificate and the channel binding, from the TLS handshake within QUIC.

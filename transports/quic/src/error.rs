@@ -6,16 +6,23 @@ use actor_transport::{Refusal, TransportError};
 use quinn::ConnectionError;
 use transport_security::{refusal_of_alert, rustls::AlertDescription};
 
+use crate::peer_ports::PortClosed;
+
 /// QUIC error codes that stand for TLS alerts (RFC 9001, section 4.8).
 const ALERTS: std::ops::RangeInclusive<u64> = 0x100..=0x1ff;
 
-/// Part of quinn's error text when the task of an endpoint was dropped, as it is when the peer's port is closed.
-const ENDPOINT_LOST: &str = "endpoint driver";
+/// Converts the error of an established connection, which this node closes if `peer_port` is closed.
+pub(crate) fn connection_lost(error: ConnectionError, peer_port: &PortClosed) -> TransportError {
+    if error == ConnectionError::LocallyClosed && peer_port.initialized() {
+        port_closed()
+    } else {
+        transport_error(error)
+    }
+}
 
 /// Converts an error of a connection. If a certificate was refused, the result says why, and by which side.
 pub(crate) fn transport_error(error: ConnectionError) -> TransportError {
     let refused = match &error {
-        ConnectionError::TransportError(own) if own.reason.contains(ENDPOINT_LOST) => return port_closed(),
         ConnectionError::TransportError(own) => {
             refusal(own.code.into()).map(|refusal| TransportError::Refused(more_precisely(refusal, &own.reason)))
         }

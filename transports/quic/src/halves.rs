@@ -9,12 +9,15 @@ use std::{
 
 use actor_transport::{Receiver, Sender, TransportError};
 use bytes::{Bytes, BytesMut};
-use quinn::{ConnectionError, ReadError, RecvStream, SendStream, WriteError};
+use quinn::{Chunk, ConnectionError, ReadError, RecvStream, SendStream, WriteError};
 use tokio::{runtime::Handle, time::timeout};
 
 use crate::{
-    error::{is_end, is_port_closed, transport_error},
+    config::BULK_STREAMS,
+    error::{connection_lost, is_end, is_port_closed},
+    peer_ports::PortClosed,
     port::PortUse,
+    reassembly::Reassembly,
 };
 
 /// Largest number of bytes taken from a stream at once.
@@ -78,20 +81,58 @@ impl<S: Send> BulkStreams<S> {
 pub(crate) struct QuicReceiver {
     stream: RecvStream,
     bulk: BulkStreams<RecvStream>,
+    reassembly: Reassembly,
+    peer_port: PortClosed,
     /// `true` once the main stream has ended or failed.
     has_ended: bool,
 }
 
 impl QuicReceiver {
-    pub(crate) fn new(stream: RecvStream, connection: quinn::Connection) -> Self {
+    pub(crate) fn new(stream: RecvStream, connection: quinn::Connection, peer_port: PortClosed) -> Self {
         let bulk = BulkStreams::new(connection, |connection| async move { connection.accept_uni().await });
-        Self { stream, bulk, has_ended: false }
+        Self { stream, bulk, reassembly: Reassembly::default(), peer_port, has_ended: false }
+    }
+
+    /// Appends the next piece of a stream to `into`, and returns its length. A normal close of the connection counts as the end.
+    ///
+    /// The main stream has the number 0, and those for large messages follow.
+    fn receive(
+        &mut self,
+        cx: &mut Context<'_>,
+        number: usize,
+        into: &mut BytesMut,
+    ) -> Poll<Result<usize, TransportError>> {
+        let mut next = self.reassembly.take(number);
+        loop {
+            if let Some(piece) = next {
+                into.extend_from_slice(&piece);
+                return Poll::Ready(Ok(piece.len()));
+            }
+            next = match ready!(self.poll_any_piece(cx, number)) {
+                Ok(Some(piece)) => self.reassembly.add(number, piece.offset, piece.bytes)?,
+                Ok(None) => return Poll::Ready(Ok(0)),
+                Err(ReadError::ConnectionLost(error)) if is_end(&error) => return Poll::Ready(Ok(0)),
+                Err(ReadError::ConnectionLost(error)) => {
+                    return Poll::Ready(Err(connection_lost(error, &self.peer_port)));
+                }
+                Err(error) => return Poll::Ready(Err(TransportError::Io(error.into()))),
+            };
+        }
+    }
+
+    fn poll_any_piece(&mut self, cx: &mut Context<'_>, number: usize) -> Poll<Result<Option<Chunk>, ReadError>> {
+        let stream = match number.checked_sub(1) {
+            None => &mut self.stream,
+            Some(bulk) => ready!(self.bulk.poll_opened(cx, bulk))?,
+        };
+        let is_ordered = false;
+        pin!(stream.read_chunk(READ_LENGTH, is_ordered)).poll(cx)
     }
 }
 
 impl Receiver for QuicReceiver {
     fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
-        let result = ready!(receive(&mut self.stream, cx, into));
+        let result = ready!(self.receive(cx, 0, into));
         self.has_ended = !matches!(result, Ok(1..));
         Poll::Ready(result)
     }
@@ -102,35 +143,14 @@ impl Receiver for QuicReceiver {
         stream: usize,
         into: &mut BytesMut,
     ) -> Poll<Result<usize, TransportError>> {
-        let polled = match ready!(self.bulk.poll_opened(cx, stream)) {
-            Ok(stream) => receive(stream, cx, into),
-            Err(error) => received(Err(ReadError::ConnectionLost(error)), into),
-        };
-        match polled {
+        if stream >= usize::from(BULK_STREAMS) {
+            return Poll::Pending;
+        }
+        match self.receive(cx, stream + 1, into) {
             // A goodbye may wait on the main stream, which reports the closed port afterwards.
             Poll::Ready(Err(error)) if is_port_closed(&error) && !self.has_ended => Poll::Pending,
             polled => polled,
         }
-    }
-}
-
-fn receive(stream: &mut RecvStream, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
-    let is_ordered = true;
-    let read = ready!(pin!(stream.read_chunk(READ_LENGTH, is_ordered)).poll(cx));
-    received(read.map(|chunk| chunk.map(|chunk| chunk.bytes)), into)
-}
-
-/// Appends what was read to `into`, and returns its length. A normal close of the connection counts as the end.
-fn received(read: Result<Option<Bytes>, ReadError>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
-    match read {
-        Ok(Some(bytes)) => {
-            into.extend_from_slice(&bytes);
-            Poll::Ready(Ok(bytes.len()))
-        }
-        Ok(None) => Poll::Ready(Ok(0)),
-        Err(ReadError::ConnectionLost(error)) if is_end(&error) => Poll::Ready(Ok(0)),
-        Err(ReadError::ConnectionLost(error)) => Poll::Ready(Err(transport_error(error))),
-        Err(error) => Poll::Ready(Err(TransportError::Io(error.into()))),
     }
 }
 
@@ -139,17 +159,17 @@ pub(crate) struct QuicSender {
     bulk: BulkStreams<SendStream>,
     /// Kept because quinn closes a connection and discards unsent data when its last handle is dropped.
     connection: quinn::Connection,
-    /// The listener's port, if the connection was accepted.
-    port: Option<PortUse>,
+    peer_port: PortClosed,
+    port: PortUse,
     runtime: Handle,
 }
 
 impl QuicSender {
-    pub(crate) fn new(stream: SendStream, connection: quinn::Connection, port: Option<PortUse>) -> Self {
+    pub(crate) fn new(stream: SendStream, connection: quinn::Connection, peer_port: PortClosed, port: PortUse) -> Self {
         // The main stream takes precedence over large messages.
         let _ = stream.set_priority(1);
         let bulk = BulkStreams::new(connection.clone(), |connection| async move { connection.open_uni().await });
-        Self { stream, bulk, connection, port, runtime: Handle::current() }
+        Self { stream, bulk, connection, peer_port, port, runtime: Handle::current() }
     }
 
     /// Ends all streams after the data that was already written to them.
@@ -164,6 +184,7 @@ impl QuicSender {
 
 fn send(
     stream: &mut SendStream,
+    peer_port: &PortClosed,
     cx: &mut Context<'_>,
     batch: &mut VecDeque<Bytes>,
 ) -> Poll<Result<(), TransportError>> {
@@ -177,7 +198,7 @@ fn send(
         // `write_chunks` advances each piece past the bytes that were written.
         match ready!(pin!(stream.write_chunks(batch.make_contiguous())).poll(cx)) {
             Ok(_) => {}
-            Err(WriteError::ConnectionLost(error)) => return Poll::Ready(Err(transport_error(error))),
+            Err(WriteError::ConnectionLost(error)) => return Poll::Ready(Err(connection_lost(error, peer_port))),
             Err(error) => return Poll::Ready(Err(TransportError::Io(error.into()))),
         }
     }
@@ -185,7 +206,7 @@ fn send(
 
 impl Sender for QuicSender {
     fn poll_send(&mut self, cx: &mut Context<'_>, batch: &mut VecDeque<Bytes>) -> Poll<Result<(), TransportError>> {
-        send(&mut self.stream, cx, batch)
+        send(&mut self.stream, &self.peer_port, cx, batch)
     }
 
     fn poll_send_bulk(
@@ -195,8 +216,8 @@ impl Sender for QuicSender {
         batch: &mut VecDeque<Bytes>,
     ) -> Poll<Result<(), TransportError>> {
         match ready!(self.bulk.poll_open(cx, stream)) {
-            Ok(stream) => send(stream, cx, batch),
-            Err(error) => Poll::Ready(Err(transport_error(error))),
+            Ok(stream) => send(stream, &self.peer_port, cx, batch),
+            Err(error) => Poll::Ready(Err(connection_lost(error, &self.peer_port))),
         }
     }
 
@@ -213,7 +234,7 @@ impl Drop for QuicSender {
         let connection = self.connection.clone();
         let delivered = self.stream.stopped();
         let bulk: Vec<_> = self.bulk.streams.iter().map(SendStream::stopped).collect();
-        let port = self.port.take();
+        let port = self.port.clone();
         self.runtime.spawn(async move {
             let all = async {
                 let _ = delivered.await;

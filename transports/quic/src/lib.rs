@@ -14,12 +14,20 @@
 //! # }
 //! ```
 
+mod closable;
 mod config;
+mod congestion;
 mod connection;
+mod drivers;
 mod error;
 mod halves;
-mod port;
 #[cfg(any(target_os = "linux", target_os = "android"))]
+mod linux;
+mod peer_ports;
+mod port;
+mod reassembly;
+mod resets;
+mod revocable;
 mod socket;
 mod transport;
 

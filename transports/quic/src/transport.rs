@@ -1,26 +1,21 @@
 //! The QUIC transport and its listener.
 
 use std::{
-    io,
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{SocketAddr, UdpSocket},
     sync::Arc,
 };
 
 use actor_transport::{Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any};
 use async_trait::async_trait;
 use quinn::Endpoint;
-#[cfg(any(target_os = "linux", target_os = "android"))]
-use quinn::EndpointConfig;
 use tokio::net::lookup_host;
 use transport_security::{Tls, host, server_name};
 
-#[cfg(any(target_os = "linux", target_os = "android"))]
-use crate::socket::{ConnectedSocket, UntilRefused};
 use crate::{
     config::{client, server},
-    connection::{accepted, established},
-    error::{port_closed, transport_error},
+    connection::{accepted, dial},
     port::{OpenPort, PortUse},
+    resets::endpoint_config,
 };
 
 /// Open connections above which new clients first have to prove that they own their address (QUIC Retry).
@@ -30,11 +25,23 @@ const UNVALIDATED_MAX: usize = 128;
 ///
 /// A node's port is free when it has closed or shut down. After `close`, the packets that the network loses are not sent again.
 ///
-/// Messages above 16 KiB travel apart from small ones, on eight QUIC streams in each direction. A peer that is silent
-/// for 10 s is disconnected, even if `Limits::silence_max` is longer.
+/// Messages above 16 KiB travel apart from small ones, on eight QUIC streams in each direction. A connection carries up to
+/// 28 MiB in a round trip. With a node of 0.1.5 or earlier, it ends after 10 s of silence, even if `Limits::silence_max` is longer.
 ///
 /// If a node refuses a peer's certificate, it sends the reason in a single packet. If that is lost, the peer sees only
 /// that the connection was reset.
+///
+/// # Crashed peers
+/// No operating system closes the QUIC connections of a process that was killed. So a node sends a packet at least every second,
+/// and learns of a crash from the answer. A call that it sends within that second fails with the outcome `Unknown`.
+///
+/// | the peer | the answer | it needs |
+/// |---|---|---|
+/// | is gone | Its host reports the closed port by ICMP. | a node on Linux, and firewalls that pass the report |
+/// | has restarted | The new process resets the connection. | the private key, host name and address with which the former one began to listen |
+///
+/// Otherwise the node notices after `Limits::silence_max`. So does a server whose client has changed its address, or whose client's
+/// host does not quote the packet in its report. By default, Linux sends another host six reports at once, and then one in a second.
 #[derive(Debug, Clone)]
 pub struct QuicTransport {
     tls: Tls,
@@ -48,21 +55,6 @@ impl QuicTransport {
     }
 }
 
-/// Returns an endpoint for one connection, and a function that returns `true` if the peer's port is known to be closed.
-#[cfg(any(target_os = "linux", target_os = "android"))]
-fn endpoint_for(local: SocketAddr, remote: SocketAddr) -> io::Result<(Endpoint, impl Fn() -> bool)> {
-    let socket = Arc::new(ConnectedSocket::connect(local, remote)?);
-    let runtime = Arc::new(UntilRefused::new(socket.clone()));
-    let endpoint = Endpoint::new_with_abstract_socket(EndpointConfig::default(), None, socket.clone(), runtime)?;
-    Ok((endpoint, move || socket.is_refused()))
-}
-
-/// Returns an ordinary endpoint. quinn addresses each packet, which these systems do not allow on a connected socket.
-#[cfg(not(any(target_os = "linux", target_os = "android")))]
-fn endpoint_for(local: SocketAddr, _: SocketAddr) -> io::Result<(Endpoint, impl Fn() -> bool)> {
-    Ok((Endpoint::client(local)?, || false))
-}
-
 #[async_trait]
 impl Transport for QuicTransport {
     fn scheme(&self) -> &str {
@@ -73,9 +65,11 @@ impl Transport for QuicTransport {
         let config = server(&self.tls)?;
         let mut last = no_address(address);
         for local in lookup_host(address.host_and_port()?).await? {
-            match OpenPort::bind(local, config.clone()) {
-                Ok((port, endpoint)) => {
-                    let address = address.bound_to(endpoint.local_addr()?)?;
+            match UdpSocket::bind(local) {
+                Ok(socket) => {
+                    let bound = socket.local_addr()?;
+                    let (port, endpoint) = OpenPort::new(socket, endpoint_config(&self.tls, bound)?, Some(config))?;
+                    let address = address.bound_to(bound)?;
                     return Ok(Box::new(Accepting { endpoint, port, address, tls: self.tls.clone() }));
                 }
                 Err(error) => last = error.into(),
@@ -95,16 +89,7 @@ impl Transport for QuicTransport {
     }
 
     async fn connect_to(&self, address: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
-        // Each connection has a socket of its own.
-        let remote = target.socket();
-        let any = if remote.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-        let (endpoint, is_refused) = endpoint_for(SocketAddr::new(any, 0), remote)?;
-        let connecting = endpoint
-            .connect_with(client(&self.tls, target)?, remote, host(address.rest()))
-            .map_err(|error| TransportError::Other(error.to_string()))?;
-        let connection =
-            connecting.await.map_err(|error| if is_refused() { port_closed() } else { transport_error(error) })?;
-        Ok(established(&connection, connection.open_bi().await.map_err(transport_error)?))
+        dial(target.socket(), host(address.rest()), client(&self.tls, target)?).await
     }
 
     fn is_exposed(&self, _: &Address) -> bool {

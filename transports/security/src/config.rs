@@ -10,6 +10,7 @@ use actor_transport::{
     __private::{TlsFiles, TlsFilesError},
     DialTarget, TransportError,
 };
+use ring::hmac;
 
 use crate::{
     CertificateError, Identity, Trust,
@@ -266,8 +267,16 @@ impl Tls {
     /// Returns the [`server_config`](Self::server_config), or the error for a node that cannot listen.
     #[doc(hidden)]
     pub fn listener_config(&self, alpn: Alpn) -> Result<Arc<ServerConfig>, TransportError> {
-        self.server_config(alpn)
-            .ok_or_else(|| TransportError::Other("a node needs its own certificate to listen".into()))
+        self.server_config(alpn).ok_or_else(cannot_listen)
+    }
+
+    /// Returns a secret that follows from the private key and `purpose`, or the error for a node that cannot listen.
+    #[doc(hidden)]
+    pub fn listener_secret(&self, purpose: &str) -> Result<Vec<u8>, TransportError> {
+        let state = self.shared.read().unwrap_or_else(|poisoned| poisoned.into_inner());
+        let identity = state.identity.as_ref().ok_or_else(cannot_listen)?;
+        let key = hmac::Key::new(hmac::HMAC_SHA256, identity.key.secret_der());
+        Ok(hmac::sign(&key, purpose.as_bytes()).as_ref().to_vec())
     }
 
     /// Changes the settings, and builds the configurations again. If that fails, the old settings stay.
@@ -393,6 +402,10 @@ fn server(identity: &Identity, trust: &Trust, takes_anonymous: bool) -> Result<S
     // Resumed sessions would skip the verification of certificates.
     config.send_tls13_tickets = 0;
     Ok(config)
+}
+
+fn cannot_listen() -> TransportError {
+    TransportError::Other("a node needs its own certificate to listen".into())
 }
 
 fn unusable(error: impl fmt::Display) -> CertificateError {
