@@ -28,8 +28,8 @@ const DEPARTED_SHARE: usize = 16;
 const SHORT_PAUSE_MAX: Duration = Duration::from_millis(500);
 /// How far `backoff_min` can raise that pause for addresses without a listener. Calls fail at once until it has passed.
 const GONE_PAUSE_MAX: Duration = Duration::from_secs(5);
-/// Calls do not wait for a refusal that has taken this long before.
-const SLOW_REFUSAL_MIN: Duration = Duration::from_secs(1);
+/// Calls do not wait for a refusal that has taken this long before. QUIC repeats its first packet after just under a second.
+const SLOW_REFUSAL_MIN: Duration = Duration::from_millis(900);
 
 /// The table of known nodes. Its lock also decides which of two connections to a node survives.
 #[derive(Default)]
@@ -319,7 +319,9 @@ impl Peers {
         pause: impl FnOnce(u32) -> Duration,
     ) {
         if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
-            peer.refusal = if time < SLOW_REFUSAL_MIN { RefusalSpeed::Fast } else { RefusalSpeed::Slow };
+            // A host limits its reports of closed UDP ports, so fast refusals alternate with slow ones.
+            let was_slow = peer.gone.is_some() && peer.refusal != RefusalSpeed::Fast;
+            peer.refusal = if was_slow || time >= SLOW_REFUSAL_MIN { RefusalSpeed::Slow } else { RefusalSpeed::Fast };
             peer.gone = gone;
             let pause = pause(peer.failures);
             let pause = if peer.is_member {
