@@ -32,6 +32,7 @@ mod group_balance;
 mod guest_entities;
 mod guest_references;
 mod handshakes;
+mod hosts;
 mod hub_system;
 mod limits;
 mod logins;
