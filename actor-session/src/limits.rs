@@ -177,7 +177,9 @@ pub struct Limits {
     /// Time of silence after which a peer is considered lost. Any byte received is a sign of life. Default: 5 s.
     /// Follows `ping_interval`: the default is four seconds longer, and a value that you have raised at least one second.
     ///
-    /// A connection survives an outage that is shorter than the difference. QUIC gives up by itself after 10 s.
+    /// A connection survives a frozen peer for the difference. To survive a network that loses all packets, set this on both
+    /// nodes to twice the outage, plus `ping_interval`, plus 1 s: TCP doubles its pause after each lost packet. TCP also
+    /// gives up by itself, on Linux after about 15 minutes.
     pub silence_max: Duration,
     /// Maximum time without progress of a message. Default: 30 s. Follows `silence_max`.
     ///
