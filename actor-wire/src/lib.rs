@@ -5,6 +5,10 @@
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+// What the compiler and other crates do, but do not promise.
+#[doc(hidden)]
+pub mod assumptions;
+
 // Tools that know nothing of actors.
 mod clock;
 mod future;

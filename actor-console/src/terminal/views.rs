@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use actor_core::OneLine;
 use actor_transport::snapshot::{ActorSummary, Diagnosis, Histogram, NodeSnapshot, Side, SupervisorSnapshot};
+use actor_wire::assumptions::type_names::without_modules;
 
 use super::table::Table;
 use crate::collector::NodeReport;
@@ -141,7 +142,7 @@ fn stores(now: &[NodeReport]) -> String {
     for (node, diagnosis) in diagnosed(now) {
         for store in &diagnosis.stores {
             table.row([
-                short(&store.entity_type),
+                without_modules(&store.entity_type),
                 node.name.clone(),
                 node.entities.iter().find(|one| one.name == store.entity_type).map_or(0, |one| one.loaded).to_string(),
                 if store.works { "works".into() } else { "does not work".into() },
@@ -172,7 +173,7 @@ fn entities(now: &[NodeReport]) -> String {
             let reminder = |at: f64| format!("{} in {}", entity.reminder, seconds((at - node.taken_at).max(0.0)));
             table.row([
                 entity.key.clone(),
-                short(&entity.entity_type),
+                without_modules(&entity.entity_type),
                 node.name.clone(),
                 if entity.loaded { entity.bytes.to_string() } else { "not loaded".into() },
                 entity.remind_at.map(reminder).unwrap_or_default(),
@@ -224,7 +225,7 @@ fn methods(now: &[NodeReport], before: &[NodeReport], rows_max: usize) -> String
     for (key, method) in all {
         let within = |part| method.latency.quantile(part).map_or_else(|| "-".into(), seconds);
         table.row([
-            format!("{}.{}", short(&key.0), key.1),
+            format!("{}.{}", without_modules(&key.0), key.1),
             method.calls.to_string(),
             rate(now, before, method.calls, old.get(&key).map_or(0, |old| old.calls)),
             within(0.5),
@@ -266,7 +267,7 @@ fn actor_rows<'a>(
         for actor in list(node) {
             let runs = actor.running.as_ref();
             table.row([
-                format!("{} #{}", short(&actor.actor_type), actor.id.rsplit('.').next().unwrap_or_default()),
+                format!("{} #{}", without_modules(&actor.actor_type), actor.id.rsplit('.').next().unwrap_or_default()),
                 node.name.clone(),
                 actor.names.join(", "),
                 actor.queue.to_string(),
@@ -291,7 +292,7 @@ fn failures(now: &[NodeReport], rows_max: usize) -> String {
     let mut all = Vec::new();
     for node in up(now) {
         for exit in node.exits.iter().filter(|exit| exit.failed) {
-            all.push((node.taken_at - exit.at, &node.name, short(&exit.actor_type), exit.reason.clone()));
+            all.push((node.taken_at - exit.at, &node.name, without_modules(&exit.actor_type), exit.reason.clone()));
         }
         for call in &node.failures {
             all.push((node.taken_at - call.at, &node.name, method_name(&call.method), call.error.clone()));
@@ -316,25 +317,15 @@ fn calls(now: &[NodeReport]) -> String {
     all.sort_by_key(|(_, calls)| std::cmp::Reverse(*calls));
     let mut table = Table::new(["CALLER", "CALLED", " CALLS"]);
     for ((from, to), calls) in all {
-        let from = if from.is_empty() { "outside any actor".into() } else { short(from) };
-        table.row([from, short(to), calls.to_string()]);
+        let from = if from.is_empty() { "outside any actor".into() } else { without_modules(from) };
+        table.row([from, without_modules(to), calls.to_string()]);
     }
     table.text(ROWS_MAX, "no calls since the console was opened")
 }
 
 /// Returns a method with its type: `bank::Account::deposit` is `Account.deposit`.
 fn method_name(path: &str) -> String {
-    path.rsplit_once("::").map_or_else(|| path.into(), |(actor, method)| format!("{}.{method}", short(actor)))
-}
-
-/// Returns a type without the path of its modules.
-fn short(name: &str) -> String {
-    let mut short = String::new();
-    // Each part is one path with the `<`, `,` or `>` behind it, so generic arguments are shortened, too.
-    for part in name.split_inclusive(|one: char| !one.is_alphanumeric() && one != '_' && one != ':') {
-        short.push_str(part.rsplit("::").next().unwrap_or(part));
-    }
-    short
+    path.rsplit_once("::").map_or_else(|| path.into(), |(actor, method)| format!("{}.{method}", without_modules(actor)))
 }
 
 fn seconds(seconds: f64) -> String {
@@ -363,7 +354,7 @@ mod tests {
 
     #[test]
     fn types_are_shown_without_their_modules() {
-        assert_eq!(short("a::b::Map<c::Key, Vec<d::Value>>"), "Map<Key, Vec<Value>>");
+        assert_eq!(without_modules("a::b::Map<c::Key, Vec<d::Value>>"), "Map<Key, Vec<Value>>");
         assert_eq!(method_name("bank::Account::deposit"), "Account.deposit");
     }
 }

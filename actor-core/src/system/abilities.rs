@@ -7,6 +7,8 @@ use std::{
     fmt::Display,
 };
 
+use actor_wire::assumptions::type_names;
+
 use crate::{
     ActorSystem, BoxFuture, DecodeContext, InvocationEncoder, MethodInfo, NetworkError, Reply, Shape, SystemError,
     Terminated,
@@ -101,17 +103,12 @@ pub(super) fn check_reply<R: Reply<S::Requirement>, S: ActorSystem>(
     }
     let has_stream = || {
         // The name of the type is all that a requirement without schemas reveals.
-        let is_named = type_name::<R>().split("actor_transport::").skip(1).any(is_path_of_streaming);
+        let is_named = type_names::contains_item(type_name::<R>(), "actor_transport", "Streaming");
         let with_defaults = false;
         let schemas = DecodeContext::new(system.unguarded()).scope(|| R::schemas(with_defaults));
         is_named || schemas.iter().flat_map(|schema| schema.shapes()).any(|shape| matches!(shape, Shape::Follows(_)))
     };
     check_once(TypeId::of::<(R, S::Requirement)>(), method, &has_stream)
-}
-
-/// Returns `true` if this rest of a type's name begins with the path of `Streaming`.
-fn is_path_of_streaming(path: &str) -> bool {
-    path.split(['<', '>', ',']).next().is_some_and(|name| name.ends_with("::Streaming"))
 }
 
 /// Runs `has_stream` only once for each type of reply and each thread.

@@ -10,7 +10,7 @@ use std::{
     sync::Mutex,
 };
 
-use actor_wire::lock;
+use actor_wire::{assumptions::type_names, lock};
 
 use crate::MethodInfo;
 
@@ -58,7 +58,7 @@ pub fn find_instance_method(name: &str) -> Option<&'static MethodInfo> {
 fn methods_of(id: TypeId, name: &str, generic: Methods) -> Methods {
     let shared = || {
         *lock(&INSTANCES).entry(id).or_insert_with(|| {
-            let arguments = arguments_in(name);
+            let arguments = type_names::instance_arguments(name);
             let mut methods = Vec::<&'static MethodInfo>::with_capacity(generic.len());
             for method in generic {
                 methods.push(Box::leak(Box::new(method.with_arguments(&arguments))));
@@ -68,43 +68,4 @@ fn methods_of(id: TypeId, name: &str, generic: Methods) -> Methods {
     };
     // A thread that is ending may have lost its table.
     USED.try_with(|used| *used.borrow_mut().entry(id).or_insert_with(shared)).unwrap_or_else(|_| shared())
-}
-
-/// Returns the generic arguments in the name of the type `I`, as they stand in the names of methods.
-///
-/// Types keep their modules, because `billing::Event` must not pass for `shipping::Event`. What differs between compilers
-/// is left out: lifetimes, spaces, and the modules of the standard library. Paths have dots, so that `::` in the name of
-/// a method still separates the protocol from its module and from the method.
-fn arguments_in(name: &str) -> String {
-    let arguments = name.split_once("::__Instance").map_or(name, |(_, arguments)| arguments);
-    let arguments = arguments.replace("<'_>", "").replace("'_, ", "").replace("'_ ", "").replace(" + '_", "");
-    let is_in_path = |sign: char| sign.is_alphanumeric() || matches!(sign, '_' | ':' | '{' | '}' | '#');
-    let mut out = String::new();
-    for piece in arguments.split_inclusive(|sign| !is_in_path(sign)) {
-        let is_standard = ["std::", "core::", "alloc::"].iter().any(|root| piece.starts_with(root));
-        let piece = if is_standard { piece.rsplit("::").next().unwrap_or(piece) } else { piece };
-        let piece = if matches!(piece, "dyn " | "mut ") { piece } else { piece.trim_end() };
-        out.push_str(&piece.replace("::", "."));
-    }
-    out
-}
-
-#[cfg(test)]
-mod tests {
-    use std::{borrow::Cow, collections::HashMap, fmt::Debug};
-
-    use super::*;
-
-    struct __Instance<T>(T);
-
-    #[test]
-    fn arguments_keep_the_modules_of_users_and_lose_what_depends_on_the_compiler() {
-        fn arguments<T>() -> String {
-            arguments_in(type_name::<__Instance<T>>())
-        }
-        assert_eq!(arguments::<HashMap<String, Vec<(u8, [i64; 3])>>>(), "<HashMap<String,Vec<(u8,[i64;3])>>>");
-        assert_eq!(arguments::<(Cow<'static, str>, &'static str)>(), "<(Cow<str>,&str)>");
-        assert_eq!(arguments::<Box<dyn Debug + Send>>(), "<Box<dyn Debug+Send>>");
-        assert_eq!(arguments::<Option<crate::CancelToken>>(), "<Option<actor_core.call.cancel.CancelToken>>");
-    }
 }

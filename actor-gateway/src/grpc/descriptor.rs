@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use actor_wire::assumptions::type_names;
 use prost_reflect::ServiceDescriptor;
 use prost_types::{
     DescriptorProto, EnumDescriptorProto, EnumOptions, EnumValueDescriptorProto, FieldDescriptorProto,
@@ -213,11 +214,7 @@ impl FileBuilder {
                 // If types share a name, all of them get their module as a prefix. If one kept the plain name, that
                 // name could mean another type in a version with fewer types.
                 let is_ambiguous = self.paths.get(&name).is_some_and(|paths| paths.len() > 1);
-                let module = if is_ambiguous {
-                    named.path.split('<').next().and_then(|path| path.rsplit("::").nth(1))
-                } else {
-                    None
-                };
+                let module = if is_ambiguous { type_names::module_of(named.path) } else { None };
                 let key = format!("{} {name} {:?}", named.path, members.collect::<Vec<_>>());
                 (key, module.map(pascal).unwrap_or_default() + name.as_str())
             }
@@ -310,11 +307,7 @@ impl FileBuilder {
 
 /// Returns the name of a type with its generic arguments, such as `PageString`.
 fn type_name(named: &Named) -> String {
-    let generic = named.path.strip_suffix('>').and_then(|path| path.split_once('<'));
-    let (_, arguments) = generic.unwrap_or_default();
-    let paths = arguments.split(|c: char| !c.is_alphanumeric() && c != '_' && c != ':');
-    let words: Vec<_> = paths.filter_map(|path| path.rsplit("::").next()).collect();
-    pascal(&format!("{} {}", named.name, words.join(" ")))
+    pascal(&format!("{} {}", named.name, type_names::words_of_arguments(named.path)))
 }
 
 /// Makes names differ in more than case and underscores, as protoc demands.

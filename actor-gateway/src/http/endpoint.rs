@@ -7,6 +7,7 @@ use std::{
 
 use actor_core::{ActorId, DecodeContext, MethodInfo, MethodSchema, MethodTypes, Schema, Shape};
 use actor_transport::{NamedActor, Node};
+use actor_wire::assumptions::type_names;
 
 use crate::{
     catalog::failure::ErrorForm,
@@ -161,8 +162,7 @@ impl Endpoint {
 /// it.
 fn is_cursor(schema: &Schema, at: u32) -> bool {
     let name = schema.type_name(at).unwrap_or_default();
-    let name = name.strip_prefix("core::option::Option<").and_then(|name| name.strip_suffix('>')).unwrap_or(name);
-    name.starts_with("actor_entity::") && name.ends_with("::Cursor")
+    type_names::is_item(type_names::without_option(name), "actor_entity", "Cursor")
 }
 
 /// Returns the node of the items in `json`, if the type is a stream.

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use actor_core::{Member, Schema, Shape};
+use actor_wire::assumptions::type_names;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -85,11 +86,8 @@ impl Components {
     /// Returns the schema of a node, or a reference to it if its type has a name.
     fn reference(&mut self, ty: &mut Sampled<'_>, at: u32) -> Value {
         if let Some(form) = ty.hidden.of_node(at) {
-            let mut name = ty.schema.type_name(at).unwrap_or_default();
-            for wrapper in ["core::option::Option<", "alloc::boxed::Box<"] {
-                let inner = name.strip_prefix(wrapper).and_then(|name| name.strip_suffix('>'));
-                name = inner.unwrap_or(name);
-            }
+            let name = ty.schema.type_name(at).unwrap_or_default();
+            let name = type_names::without_box(type_names::without_option(name));
             return self.hidden(ty.hidden, form, name, &mut Vec::new());
         }
         let name = match ty.schema.shape(at) {

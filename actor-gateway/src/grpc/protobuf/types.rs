@@ -1,6 +1,7 @@
 //! The types of a method, as Protocol Buffers need them: without newtypes, and with a number for each field.
 
 use actor_core::{Schema, Shape};
+use actor_wire::assumptions::type_names;
 use prost::encoding::WireType;
 
 /// The type of a value, or of the items of a stream: nodes that refer to each other by index. The whole value is at 0.
@@ -133,7 +134,7 @@ impl Member {
 impl Named {
     /// Returns `true` for the types of this crate, whose members are numbered from 1.
     pub(crate) fn is_ours(&self) -> bool {
-        self.path.starts_with("actor_gateway::")
+        type_names::is_of_crate(self.path, "actor_gateway")
     }
 }
 

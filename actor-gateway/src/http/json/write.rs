@@ -7,6 +7,7 @@ use std::{fmt::Display, sync::Arc};
 
 use actor_core::{__json::Piece, Schema, Shape};
 use actor_transport::__private::decode_base64;
+use actor_wire::assumptions::type_names;
 use base64::{display::Base64Display, engine::general_purpose::STANDARD};
 use serde::Serialize;
 
@@ -98,8 +99,7 @@ impl Layout {
 
 /// Returns `true` for a hash set, and for a map that is not known to have an order. JSON promises none for objects.
 fn is_unordered(schema: &Schema, node: u32) -> bool {
-    let mut types = schema.type_name(node).unwrap_or_default().split('<').filter_map(|path| path.rsplit("::").next());
-    let name = types.find(|name| !matches!(*name, "Option" | "Box" | "Arc")).unwrap_or_default();
+    let name = type_names::collection_of(schema.type_name(node).unwrap_or_default());
     match schema.shape(node) {
         Shape::Map(..) => !["BTree", "Index", "Linked"].iter().any(|start| name.starts_with(start)),
         Shape::List(_) => name.ends_with("HashSet") && !name.starts_with("Linked"),

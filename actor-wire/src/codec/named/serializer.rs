@@ -9,9 +9,12 @@ use super::{
     short,
     token::{Dialect, Token, tag},
 };
-use crate::codec::{
-    postcard::{Fault, Reader, hash},
-    stack,
+use crate::{
+    assumptions::type_names,
+    codec::{
+        postcard::{Fault, Reader, hash},
+        stack,
+    },
 };
 
 /// A list of bytes is written like a byte string from this length on.
@@ -253,7 +256,7 @@ impl Writer {
     /// the JSON dialect never does.
     fn open_collection(&mut self, element: &str, length: usize) -> Written {
         let is_packed = self.dialect == Dialect::Gateway || self.dialect != Dialect::Json && length >= BYTE_LIST_FROM;
-        if is_packed && matches!(element, "&u8" | "u8") {
+        if is_packed && type_names::is_byte(element) {
             self.bytes_from = Some(self.bytes.len());
             return Ok(());
         }
@@ -319,10 +322,6 @@ impl Writer {
         }
         Ok(())
     }
-}
-
-fn is_hash_set(type_name: &str) -> bool {
-    type_name.split_once('<').is_some_and(|(path, _)| path.ends_with("::HashSet"))
 }
 
 macro_rules! integers {
@@ -443,7 +442,7 @@ impl ser::Serializer for &mut Writer {
         let elements = elements.into_iter();
         self.open_collection(type_name::<I::Item>(), elements.size_hint().0)?;
         // Idempotency keys compare this JSON, and only here can a set be told from a list.
-        let is_sorted = self.dialect == Dialect::Gateway && is_hash_set(type_name::<I>());
+        let is_sorted = self.dialect == Dialect::Gateway && type_names::is_hash_set(type_name::<I>());
         let mut starts = Vec::new();
         for element in elements {
             if is_sorted {

@@ -8,12 +8,15 @@ use super::{
     fault::Fault,
     plan::Plan,
 };
-use crate::codec::{
-    DecodeContext,
-    erased::{Slot, Subject, UserType},
-    named::{self, Dialect, MARK, ReadLog, Released, Unwritable, Writer, difference, is_conversion},
-    stack,
-    trial::Trial,
+use crate::{
+    assumptions::type_names,
+    codec::{
+        DecodeContext,
+        erased::{Slot, Subject, UserType},
+        named::{self, Dialect, MARK, ReadLog, Released, Unwritable, Writer, difference, is_conversion},
+        stack,
+        trial::Trial,
+    },
 };
 
 /// Follows the compact bytes when they are read, as another value may.
@@ -228,7 +231,7 @@ impl<'a> Verifier<'a> {
         let is_same_variant = self.value.is_variant_of_copy(&mut |copy| verdict = check(copy));
         verdict?;
         // A `Cow` that is borrowed arrives owned, which is another variant.
-        if is_same_variant || self.ty.name().contains("Cow<") {
+        if is_same_variant || type_names::contains_cow(self.ty.name()) {
             return Ok(());
         }
         let sent = self.forms.iter().find_map(|(_, form)| form.as_ref().ok());

@@ -8,6 +8,7 @@ use super::{
     notes::Note,
     shape::{Finding, HasDefault, Member, Quirk, Schema, Shape},
 };
+use crate::assumptions::type_names;
 
 /// A peer chooses the writer's schema, so the time that the comparison takes has a limit: pairs of types and names.
 const WORK_MAX: usize = 1_000_000;
@@ -317,11 +318,15 @@ impl Comparison<'_> {
         let is_like = |schema: &Schema, at: u32, name: &str, other: &Shape| match other {
             // `Never` is the error type of a method that cannot fail. It is no version of another type.
             Shape::Opaque(other) => name != "Never" && **other != *"Never",
-            Shape::Tuple(_) => !schema.has_note(at, &Note::Named) || name.is_empty() || name.starts_with('('),
-            _ if schema.has_note(at, &Note::Named) && !name.contains('<') => false,
-            Shape::Struct(ty, _) | Shape::Enum(ty, _) | Shape::Newtype(ty, _) => name.split('<').next() == Some(&**ty),
-            Shape::Option(_) => name.starts_with("Option<"),
-            Shape::List(_) | Shape::Map(..) => name.contains('<') && !name.starts_with("Option<"),
+            Shape::Tuple(_) => !schema.has_note(at, &Note::Named) || name.is_empty() || type_names::is_tuple(name),
+            _ if schema.has_note(at, &Note::Named) && !type_names::has_arguments(name) => false,
+            Shape::Struct(ty, _) | Shape::Enum(ty, _) | Shape::Newtype(ty, _) => {
+                type_names::without_arguments(name) == &**ty
+            }
+            Shape::Option(_) => type_names::is_instance_of(name, "Option"),
+            Shape::List(_) | Shape::Map(..) => {
+                type_names::has_arguments(name) && !type_names::is_instance_of(name, "Option")
+            }
             _ => false,
         };
         self.unknown_has_names

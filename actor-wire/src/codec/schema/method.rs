@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     Arguments, DecodeContext, DecodeLimits, MethodInfo, Reply,
+    assumptions::type_names,
     codec::{CodecError, postcard::deserialize},
     hash::hash_bytes,
     lock::lock,
@@ -280,7 +281,7 @@ impl MethodSchema {
         let Some((their_name, theirs)) = caller.parameters.get(index) else {
             return match ours.shape(0) {
                 Shape::Option(_) => Ok(Some(Arc::new(Schema::of(Vec::new())))),
-                Shape::Opaque(ty) if ty.starts_with("Option<") && ours.notes.is_some() => {
+                Shape::Opaque(ty) if type_names::is_instance_of(ty, "Option") && ours.notes.is_some() => {
                     Ok(Some(Arc::new(Schema::of(Vec::new()))))
                 }
                 // As if the peer sent it without its fields, which then need defaults.

@@ -6,7 +6,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{notes::Note, trace::panic_hook::quiet};
-use crate::codec::{CodecError, DecodeContext, erased::UserType, postcard::echo, source::NOWHERE, via::VIA};
+use crate::{
+    assumptions::type_names,
+    codec::{CodecError, DecodeContext, erased::UserType, postcard::echo, source::NOWHERE, via::VIA},
+};
 
 /// The largest number of nodes that a peer's schema may have. Comparing and reading take time for each.
 const NODES_MAX: usize = 4096;
@@ -368,18 +371,18 @@ impl Schema {
 impl Shape {
     /// Keeps the name of a type without the paths of its modules, as in a method's signature.
     pub(super) fn opaque(name: &str) -> Self {
-        Self::Opaque(without_modules(name).into())
+        Self::Opaque(type_names::without_modules(name).into())
     }
 
     /// Returns the shape of a newtype. A `Via` is named with its generic arguments, because its bytes show no structure.
     pub(super) fn newtype(name: &str, ty: &str, inner: u32) -> Self {
-        let name = if name == VIA { without_modules(ty) } else { name.into() };
+        let name = if name == VIA { type_names::without_modules(ty) } else { name.into() };
         Self::Newtype(name.into(), inner)
     }
 
     /// Returns `true` for a `Via`. The name that serde derives for another newtype has no generic arguments.
     pub(super) fn is_via(&self) -> bool {
-        matches!(self, Self::Newtype(name, _) if name.starts_with("Via<"))
+        matches!(self, Self::Newtype(name, _) if type_names::is_instance_of(name, "Via"))
     }
 
     /// Returns the nodes that this one refers to.
@@ -459,11 +462,6 @@ impl Shape {
             simple => format!("{simple:?}").to_lowercase(),
         }
     }
-}
-
-fn without_modules(name: &str) -> String {
-    let words = name.split_inclusive(|end: char| !(end.is_alphanumeric() || "_:".contains(end)));
-    words.map(|word| word.rsplit("::").next().unwrap_or(word)).collect()
 }
 
 impl Member {

@@ -1,0 +1,6 @@
+//! The code that relies on what the compiler or another crate does, but does not promise.
+//!
+//! Each dependency has one file. Its tests name the assumptions, and try them on the dependency itself.
+//! `ARCHITECTURE.md` lists what breaks without them.
+
+pub mod type_names;
