@@ -1,5 +1,6 @@
 //! Checks that a state which was read back is the one that was written.
 
+use actor_wire::assumptions::serde::is_about_128_bits;
 use serde::Serialize;
 
 use super::{
@@ -42,7 +43,7 @@ fn is_never_read(field: &Field, survey: &Survey, unread: &Unread) -> bool {
 /// Explains why a state could not be read back.
 pub(super) fn unreadable<A: Serialize>(state: &A, dialect: Dialect, fault: &Fault) -> Fault {
     // serde reports this error only after it has left the field, so the field is looked up in a survey.
-    if fault.why().contains("128 is not supported")
+    if is_about_128_bits(fault.why())
         && let Ok((_, Survey { wide: Some(field), .. })) = survey(state, dialect, &[])
     {
         let why = "serde cannot read an integer of 128 bits under `flatten`, `tag` or `untagged`";

@@ -14,6 +14,7 @@
 use std::fmt::Write as _;
 
 use actor_core::NameTable;
+use actor_wire::assumptions::serde_json::PRECISE_NUMBER;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use serde::de::{self, DeserializeOwned, Deserializer, MapAccess, SeqAccess, Visitor};
@@ -284,7 +285,7 @@ impl<'de> Visitor<'de> for JsonVisitor {
             std::iter::from_fn(|| fields.next_entry().transpose()).collect::<Result<_, _>>()?;
         match &fields[..] {
             // This is how numbers arrive if a program enables the feature `arbitrary_precision` of `serde_json`.
-            [(name, Json::Text(number))] if name == "$serde_json::private::Number" => number
+            [(name, Json::Text(number))] if name == PRECISE_NUMBER => number
                 .parse::<serde_json::Number>()
                 .map(|number| Json::Scalar(number.into()))
                 .map_err(de::Error::custom),

@@ -3,6 +3,7 @@
 //! It accepts what `rmp-serde` accepts, so that a state which passes here can be read by every program of version 1. That
 //! crate limits neither the nesting of variants, options and newtypes, nor what a length makes a type allocate.
 
+use actor_wire::assumptions::serde_json::RAW_VALUE;
 use serde::de::{
     self, DeserializeOwned, DeserializeSeed, EnumAccess, IntoDeserializer, MapAccess, SeqAccess, Unexpected,
     VariantAccess, Visitor,
@@ -16,8 +17,6 @@ use super::{
 
 /// The name by which types ask for an extension of MessagePack.
 const EXTENSION: &str = "_ExtStruct";
-/// The name of a type that is written as a struct, and asks for a newtype.
-const RAW_JSON: &str = "$serde_json::private::RawValue";
 
 /// What a type has left out of the value that it was read from.
 #[derive(Debug, Default)]
@@ -262,7 +261,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
                 Err(Fault::new("expected an extension of MessagePack"))
             }
             EXTENSION if is_original => self.any(visitor, Owner::default()),
-            RAW_JSON if !is_original => self.any(visitor, Owner::default()),
+            RAW_VALUE if !is_original => self.any(visitor, Owner::default()),
             _ => self.nested(|reader| visitor.visit_newtype_struct(reader)),
         }
     }

@@ -6,6 +6,7 @@
 
 use std::any::type_name;
 
+use actor_wire::assumptions::serde::{is_enum_tag, is_field_name};
 use serde::{Serialize, ser};
 
 use super::{
@@ -396,8 +397,7 @@ impl Compound<'_, '_> {
     fn note(&mut self, name: Box<str>, print: Print, value_type: &str) -> bool {
         let Some(survey) = &mut self.writer.survey else { return true };
         if let Some(mark) = survey.marks.get_mut(self.mark) {
-            // serde passes the tag of an enum as one of these types, which no field has.
-            let is_tag = value_type == "str" || value_type.ends_with("AdjacentlyTaggedEnumVariant");
+            let is_tag = is_enum_tag(value_type);
             if is_tag && self.count == 0 && self.kind == Kind::Struct {
                 mark.kind = mix(mark.kind, print_of(self.writer.out.get(self.head.end..).unwrap_or_default()));
                 mark.has_tag = true;
@@ -505,8 +505,7 @@ impl ser::SerializeMap for Compound<'_, '_> {
 
     #[inline]
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Fault> {
-        // Only the name of a flattened field arrives as a `str`. A map passes its keys as references to references.
-        let is_flattened = type_name::<T>() == "str";
+        let is_flattened = is_field_name(type_name::<T>());
         self.key_name = if is_flattened { Some(self.writer.out.len()) } else { None };
         self.key = self.writer.nested(key)?;
         Ok(())

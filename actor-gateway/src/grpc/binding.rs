@@ -4,6 +4,7 @@
 //! formats of the file, and the reader and writer of messages follow those. In errors, "there" means in that file.
 
 use actor_core::{MethodInfo, MethodSchema};
+use actor_wire::assumptions::serde::{DURATION_FIELDS, SYSTEM_TIME_FIELDS};
 use prost::Message as _;
 use prost_reflect::{
     DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, OneofDescriptor,
@@ -492,7 +493,7 @@ impl Binder {
 /// `Timestamp`.
 fn is_time(named: &Named, known: &str) -> bool {
     let names: Vec<_> = named.members.iter().map(Member::name).collect();
-    let expected = if known == "Duration" { ["secs", "nanos"] } else { ["secs_since_epoch", "nanos_since_epoch"] };
+    let expected = if known == "Duration" { DURATION_FIELDS } else { SYSTEM_TIME_FIELDS };
     names == expected
 }
 

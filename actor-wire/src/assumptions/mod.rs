@@ -3,4 +3,8 @@
 //! Each dependency has one file. Its tests name the assumptions, and try them on the dependency itself.
 //! `ARCHITECTURE.md` lists what breaks without them.
 
+pub mod serde;
+pub mod serde_json;
+#[cfg(test)]
+mod spy;
 pub mod type_names;

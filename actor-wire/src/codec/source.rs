@@ -9,6 +9,7 @@ use super::{
     named::{NamedReader, Token},
     postcard::{Deserializer, Fault, Outer, Reader},
 };
+use crate::assumptions::serde::is_derived_visitor;
 
 /// The place of a value of which the source knows no structure.
 pub(super) const NOWHERE: u32 = u32::MAX;
@@ -197,7 +198,7 @@ impl Parts<'_> {
 
     /// Returns `true` if serde has derived the struct's visitor, which then knows no names but `members`.
     pub(super) fn is_derived(&self) -> bool {
-        self.visitor.contains("::__Visitor")
+        is_derived_visitor(self.visitor)
     }
 
     pub(super) fn is_tuple(&self) -> bool {

@@ -22,6 +22,7 @@ use super::{
     source::{Entered, Following, NOWHERE, Name, Parts, Source, Type, Want},
     untyped::Untyped,
 };
+use crate::assumptions::serde::IDENTIFIER_SIZE_MAX;
 
 macro_rules! type_of {
     ($ty:ty) => {
@@ -527,7 +528,7 @@ impl<'de> Deserializer<'de> for Key<'_, 'de> {
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
         // A derived identifier is an enum without contents, so its size gives it away. Calling only the two methods
         // that its visitor needs keeps the others from being compiled for each type.
-        if const { size_of::<V::Value>() > 2 } {
+        if const { size_of::<V::Value>() > IDENTIFIER_SIZE_MAX } {
             return keys!(self.deserialize_identifier(visitor));
         }
         match self.identifier() {

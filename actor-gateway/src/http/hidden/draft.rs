@@ -4,6 +4,10 @@
 //! decode the whole draft, and reads from serde's error what was expected there.
 
 use actor_core::{__json::Piece, DecodeContext, Schema, Shape, catch_panic};
+use actor_wire::assumptions::serde::{
+    Expecting, expected_length, expected_words, is_adjacently_tagged, is_unknown_field, is_unknown_variant_index,
+    is_wrong_length,
+};
 use serde_json::Value;
 
 use crate::http::json::Layout;
@@ -179,7 +183,7 @@ impl<'a> Draft<'a> {
         match self.judge_with(value) {
             TrialResult::Accepted(_) | TrialResult::Missing(_) => true,
             // A tuple that is still being filled is too short.
-            TrialResult::Refused(why) => why.starts_with("invalid length "),
+            TrialResult::Refused(why) => is_wrong_length(&why),
             TrialResult::Twice(_) => false,
         }
     }
@@ -214,29 +218,26 @@ impl<'a> Draft<'a> {
             return Expected::Any;
         }
         let TrialResult::Refused(why) = self.judge() else { return Expected::Any };
-        let Some((_, what)) = why.split_once(", expected ") else { return Expected::Other };
-        let starts = |words: &[&str]| words.iter().any(|start| what.starts_with(start));
-        match what {
-            "a sequence" => Expected::List,
-            "a map" => Expected::Map,
-            "variant identifier" if self.accepts(Json::Index(0)) && !self.accepts(Json::variant(0)) => Expected::Tag,
-            "variant identifier" | "string or map" => match self.judge_with(Json::Text("?".into())) {
+        let Some(words) = expected_words(&why) else { return Expected::Other };
+        match Expecting::of(words) {
+            Expecting::List => Expected::List,
+            Expecting::Map => Expected::Map,
+            Expecting::Variant if self.accepts(Json::Index(0)) && !self.accepts(Json::variant(0)) => Expected::Tag,
+            Expecting::Variant | Expecting::BufferedEnum => match self.judge_with(Json::Text("?".into())) {
                 TrialResult::Refused(variants) => Expected::Enum(variants),
                 _ => Expected::Enum(String::new()),
             },
-            _ if starts(&["struct ", "internally tagged enum ", "adjacently tagged enum "]) => {
-                Expected::Object(what.into())
-            }
-            _ if starts(&["a tuple", "an array", "tuple "]) => {
+            Expecting::Object => Expected::Object(words.into()),
+            Expecting::Tuple => {
                 // The error for an empty list names the expected length.
                 let TrialResult::Refused(why) = self.judge_with(Json::List(Vec::new())) else { return Expected::Other };
-                let length: Option<usize> = why.rsplit(' ').find_map(|word| word.parse().ok());
-                match length {
+                match expected_length(&why) {
                     Some(length) if length <= TUPLE_LENGTH_MAX => Expected::Tuple(length),
                     _ => Expected::Other,
                 }
             }
-            _ => plain(what).map_or(Expected::Other, Expected::Plain),
+            Expecting::Plain(shape) => Expected::Plain(shape),
+            Expecting::Other => Expected::Other,
         }
     }
 
@@ -301,7 +302,7 @@ impl<'a> Draft<'a> {
 
     /// Puts a variant at the place. Returns `true` if the type has none with that index, or a limit was reached.
     fn lacks_variant(&mut self, variant: Json) -> bool {
-        matches!(self.judge_with(variant), TrialResult::Refused(why) if why.is_empty() || why.contains("variant index"))
+        matches!(self.judge_with(variant), TrialResult::Refused(why) if why.is_empty() || is_unknown_variant_index(&why))
     }
 
     /// Puts one element or entry with a valid value into the list or the map at the place.
@@ -369,7 +370,7 @@ impl<'a> Draft<'a> {
         // The error may have come from an enclosing object. Then this one ignores or refuses the field, whatever its
         // value.
         let is_unread = |verdict: TrialResult| {
-            verdict == missing || matches!(verdict, TrialResult::Refused(why) if why.starts_with("unknown field"))
+            verdict == missing || matches!(verdict, TrialResult::Refused(why) if is_unknown_field(&why))
         };
         let is_ignored = self.at(position, |draft| {
             [Json::True, Json::Number("0.5")].into_iter().all(|value| is_unread(draft.judge_with(value)))
@@ -389,7 +390,7 @@ impl<'a> Draft<'a> {
             // for the object around it give it away.
             Expected::Enum(_) if self.entries().len() == 1 => {
                 let object = self.here().clone();
-                let is_tag = matches!(self.expected(), Expected::Object(name) if name.starts_with("adjacently "));
+                let is_tag = matches!(self.expected(), Expected::Object(name) if is_adjacently_tagged(&name));
                 *self.here() = object;
                 if !is_tag {
                     return None;
@@ -444,25 +445,4 @@ impl Json {
             }
         }
     }
-}
-
-/// Returns the shape for the words with which one of serde's own impls says what it expects.
-fn plain(expected: &str) -> Option<Shape> {
-    Some(match expected.strip_prefix("a nonzero ").unwrap_or(expected) {
-        "a boolean" => Shape::Bool,
-        "a string" => Shape::String,
-        "a character" => Shape::Char,
-        "u8" => Shape::U8,
-        "u16" => Shape::U16,
-        "u32" => Shape::U32,
-        "u64" | "usize" => Shape::U64,
-        "i8" => Shape::I8,
-        "i16" => Shape::I16,
-        "i32" => Shape::I32,
-        "i64" | "isize" => Shape::I64,
-        "f32" => Shape::F32,
-        "f64" => Shape::F64,
-        unit if unit == "unit" || unit.starts_with("unit struct") || unit.starts_with("unit variant") => Shape::Unit,
-        _ => return None,
-    })
 }

@@ -3,6 +3,7 @@
 //! The *place* is the cursor of that draft (`draft.rs`): the part of the value that is being explored.
 
 use actor_core::{DecodeContext, Schema, Shape};
+use actor_wire::assumptions::serde::{is_struct_variant, name_of_object};
 use serde_json::Value;
 
 use super::{
@@ -129,7 +130,7 @@ impl Explorer<'_> {
     fn form_of_some(&mut self) -> usize {
         let expected = self.draft.expected();
         let name = match &expected {
-            Expected::Object(name) | Expected::Enum(name) if !name.starts_with("struct variant") => name.clone(),
+            Expected::Object(name) | Expected::Enum(name) if !is_struct_variant(name) => name.clone(),
             _ => String::new(),
         };
         if name.is_empty() {
@@ -180,10 +181,9 @@ impl Explorer<'_> {
             }
             (Expected::Object(name), None | Some(Value::Object(_))) => {
                 let mut cases = Vec::new();
-                let name = name.rsplit(' ').next().filter(|name| !name.contains("::"));
                 *self.draft.here() = Json::Object(Vec::new());
                 self.cases(&[], &mut cases)?;
-                Form::Object(name.filter(|name| *name != "variant").unwrap_or_default().into(), cases)
+                Form::Object(name_of_object(name).unwrap_or_default().into(), cases)
             }
             (Expected::Enum(_), _) => Form::Enum(self.variants()?),
             (Expected::Plain(shape), written) if written.as_ref().is_none_or(|written| fits(shape, written)) => {

@@ -8,13 +8,13 @@ use super::{
     piece::{Piece, verbatim},
     token::{Token, take_end},
 };
-use crate::codec::{
-    CodecError, JsonForms,
-    postcard::{Fault, Reader},
+use crate::{
+    assumptions::serde_json::RAW_VALUE,
+    codec::{
+        CodecError, JsonForms,
+        postcard::{Fault, Reader},
+    },
 };
-
-/// The name by which serde_json's `RawValue` asks for its text, and that of the only field which it is written with.
-pub(super) const RAW_VALUE: &str = "$serde_json::private::RawValue";
 
 /// An error keeps this many characters of its beginning, and of its end. It may repeat the input.
 const QUOTED_MAX: usize = 300;

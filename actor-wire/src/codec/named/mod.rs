@@ -29,7 +29,7 @@ pub(super) use self::{
     difference::{difference, is_conversion},
     packed::pack,
     read_log::ReadLog,
-    reader::{JSON_VALUE, NamedReader},
+    reader::NamedReader,
     serializer::{Unwritable, Writer},
     token::{Dialect, MARK, Token, tag},
 };

@@ -4,25 +4,24 @@ use serde::de::Error as _;
 
 use super::{
     fault_path::{FaultPath, refusal},
-    json_input::{JsonInput, Kept, Meaning, RAW_VALUE, integer},
+    json_input::{JsonInput, Kept, Meaning, integer},
     read_log::ReadLog,
     short,
     token::{Dialect, MARK, Token, skip_value, tag, take_end},
 };
-use crate::codec::{
-    CodecError, DecodeContext, Member, Schema, Shape,
-    postcard::{Budget, Fault, Reader},
-    schema::Finding,
-    source::{Entered, Following, Form, NOWHERE, Name, Parts, Source, Type, Want},
-    source_deserializer::unexpected,
+use crate::{
+    assumptions::serde_json::{JSON_VALUE, OPTIONAL_JSON_VALUE, RAW_VALUE},
+    codec::{
+        CodecError, DecodeContext, Member, Schema, Shape,
+        postcard::{Budget, Fault, Reader},
+        schema::Finding,
+        source::{Entered, Following, Form, NOWHERE, Name, Parts, Source, Type, Want},
+        source_deserializer::unexpected,
+    },
 };
 
 /// The number of options and newtypes around a value that are followed in a peer's schema, which may have a cycle.
 const WRAPPERS_MAX: usize = 64;
-
-/// The type that comes back whatever it holds, although it asks what comes next.
-pub(in crate::codec) const JSON_VALUE: &str = "serde_json::value::Value";
-const OPTIONAL_JSON_VALUE: &str = "core::option::Option<serde_json::value::Value>";
 
 /// The [`Source`] for values with names, and for a gateway's JSON.
 ///

@@ -10,7 +10,10 @@ use super::{
     token::{Dialect, Token, tag},
 };
 use crate::{
-    assumptions::type_names,
+    assumptions::{
+        serde_json::{holds_json_text, may_be_private_key},
+        type_names,
+    },
     codec::{
         postcard::{Fault, Reader, hash},
         stack,
@@ -170,8 +173,7 @@ impl Writer {
 
     #[inline]
     fn string(&mut self, tag: u8, bytes: &[u8]) -> Written {
-        // serde_json takes a map with such a key for one of its own types.
-        if bytes.starts_with(b"$serde_json") {
+        if may_be_private_key(bytes) {
             self.is_unusual = true;
         }
         self.append_string(tag, bytes);
@@ -473,8 +475,7 @@ impl ser::Serializer for &mut Writer {
     #[inline]
     fn serialize_struct(self, name: &'static str, _: usize) -> Result<Self, Unwritable> {
         self.note_type(name);
-        // serde_json's `RawValue`, and its `Number` with the feature `arbitrary_precision`.
-        if self.dialect == Dialect::Gateway && name.starts_with("$serde_json::private::") {
+        if self.dialect == Dialect::Gateway && holds_json_text(name) {
             self.bytes.push(tag::VERBATIM);
         }
         self.open(tag::MAP)

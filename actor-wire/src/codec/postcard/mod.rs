@@ -46,10 +46,11 @@ use self::{
 use super::{
     Codec, CodecError, DecodeContext, EncodeBuffer,
     erased::{Slot, Subject, UserType},
-    named::{self, Dialect, JSON_VALUE, MARK, Writer},
+    named::{self, Dialect, MARK, Writer},
     schema::{self, Schema},
     trial::Trial,
 };
+use crate::assumptions::serde_json::JSON_VALUE;
 
 /// The serialization requirement for serde types that own their data.
 ///

@@ -6,12 +6,15 @@
 use std::hash::{DefaultHasher, Hasher};
 
 use super::{DEPTH_MAX, Given, STEPS_MAX, Step, TracedNode, Tracer};
-use crate::codec::{
-    named::Token,
-    postcard::Fault,
-    schema::shape::{HasDefault, Member, Shape},
-    source::{Entered, Following, Form, Name, Parts, Source, Type, Want},
-    via::VIA,
+use crate::{
+    assumptions::serde::{is_derived_identifier, is_standard_visitor},
+    codec::{
+        named::Token,
+        postcard::Fault,
+        schema::shape::{HasDefault, Member, Shape},
+        source::{Entered, Following, Form, Name, Parts, Source, Type, Want},
+        via::VIA,
+    },
 };
 
 /// A longer tuple or array is not traced: its structure stays unknown.
@@ -215,7 +218,7 @@ impl<'de> Source<'de> for Tracer {
         }
         // Only the identifiers of a derived impl are known to be enums.
         if let Given::Variant(node, position) = self.given
-            && ty.contains("::__Field")
+            && is_derived_identifier(ty)
         {
             self.at(node).aliases.chosen(position, number());
         }
@@ -300,8 +303,7 @@ impl Tracer {
         let node = if is_variant { at } else { self.type_at(at, parts.ty.name, name, members.len()) };
         let shape = self.shape(node, |tracer| Shape::Struct(name.into(), tracer.members(members)));
         let own = self.at(node);
-        // The visitors in `de::impls` are serde's own, for types of the standard library.
-        own.is_by_hand = !parts.is_derived() && !parts.visitor.contains("::de::impls::");
+        own.is_by_hand = !parts.is_derived() && !is_standard_visitor(parts.visitor);
         if own.members.is_empty() {
             own.members = members;
         }
