@@ -1,7 +1,9 @@
 //! Reads what serde and its derives do not specify: the names of their private types, and the words of their visitors.
 //!
-//! The sentences of errors are read as text, because a type may pass the error of another deserializer on with
-//! `Error::custom`. The tests also cover the habits of derived code on which schemas and the gateway are built.
+//! The codec's `Fault` writes the sentences around those words itself. They are still read as text, because a type may
+//! pass the error of another deserializer on with `Error::custom`.
+//!
+//! The tests also cover the habits of derived code on which schemas and the gateway are built.
 
 use std::any::type_name;
 

@@ -53,10 +53,37 @@ pub(in crate::codec) enum Fault {
     Custom(Box<str>),
 }
 
+// The gateway reads these sentences (`assumptions/serde.rs`), so they are not left to serde's defaults.
 impl de::Error for Fault {
     #[cold]
     fn custom<M: Display>(message: M) -> Self {
         Self::Custom(message.to_string().into())
+    }
+
+    #[cold]
+    fn invalid_type(found: de::Unexpected<'_>, expected: &dyn de::Expected) -> Self {
+        Self::custom(format_args!("invalid type: {found}, expected {expected}"))
+    }
+
+    #[cold]
+    fn invalid_value(found: de::Unexpected<'_>, expected: &dyn de::Expected) -> Self {
+        Self::custom(format_args!("invalid value: {found}, expected {expected}"))
+    }
+
+    #[cold]
+    fn invalid_length(length: usize, expected: &dyn de::Expected) -> Self {
+        Self::custom(format_args!("invalid length {length}, expected {expected}"))
+    }
+
+    #[cold]
+    fn unknown_field(field: &str, known: &'static [&'static str]) -> Self {
+        let expected = match known {
+            [] => "there are no fields".into(),
+            [only] => format!("expected `{only}`"),
+            [first, second] => format!("expected `{first}` or `{second}`"),
+            _ => format!("expected one of `{}`", known.join("`, `")),
+        };
+        Self::custom(format_args!("unknown field `{field}`, {expected}"))
     }
 
     fn missing_field(field: &'static str) -> Self {
@@ -65,5 +92,27 @@ impl de::Error for Fault {
 
     fn duplicate_field(field: &'static str) -> Self {
         Self::DuplicateField(field)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn faults_have_the_same_sentences_as_the_errors_that_a_type_passes_on() {
+        fn sentences<E: de::Error>() -> [String; 7] {
+            let errors = [
+                E::invalid_type(de::Unexpected::Bool(true), &"a map"),
+                E::invalid_value(de::Unexpected::Signed(-1), &"u8"),
+                E::invalid_length(0, &"a tuple of size 2"),
+                E::unknown_field("x", &[]),
+                E::unknown_field("x", &["a"]),
+                E::unknown_field("x", &["a", "b"]),
+                E::unknown_field("x", &["a", "b", "c"]),
+            ];
+            errors.map(|error| error.to_string())
+        }
+        assert_eq!(sentences::<Fault>(), sentences::<de::value::Error>());
     }
 }
