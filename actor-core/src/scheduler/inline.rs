@@ -12,16 +12,13 @@
 use std::{
     cell::Cell,
     hash::{Hash, Hasher},
-    pin::pin,
     ptr,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    task::{Context, Wake},
 };
 
-use actor_wire::runtime::{self, Handle, IN_PAGE, Id, TaskId};
+use actor_wire::{
+    assumptions::tokio::is_worker,
+    runtime::{self, Handle, IN_PAGE, Id, TaskId},
+};
 
 use super::{
     coarse_clock::wake_watchdog,
@@ -177,27 +174,6 @@ impl Hasher for Sum {
     fn finish(&self) -> u64 {
         self.0
     }
-}
-
-/// Returns `true` if this thread still runs tasks. After `block_in_place`, tokio uses it for `spawn_blocking` instead.
-///
-/// To find out, this polls a `yield_now` once: a worker puts off its wake, and any other thread wakes at once.
-pub(super) fn is_worker() -> bool {
-    struct WakeFlag(AtomicBool);
-    impl Wake for WakeFlag {
-        fn wake(self: Arc<Self>) {
-            self.0.store(true, Relaxed);
-        }
-    }
-    thread_local! {
-        static WOKEN: Arc<WakeFlag> = Arc::new(WakeFlag(AtomicBool::new(false)));
-    }
-    let is_put_off = WOKEN.try_with(|woken| {
-        woken.0.store(false, Relaxed);
-        let _ = pin!(runtime::yield_now()).poll(&mut Context::from_waker(&woken.clone().into()));
-        !woken.0.load(Relaxed)
-    });
-    is_put_off == Ok(true)
 }
 
 /// Returns the address of a local variable, which shows how deep the stack is here.

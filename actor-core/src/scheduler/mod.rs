@@ -2,6 +2,8 @@
 //!
 //! Short work on an idle actor runs on its caller's task, or in a round. Other work runs on a tokio task of its actor.
 //!
+//! What this assumes of tokio is in `actor_wire::assumptions::tokio`.
+//!
 //! # Where work runs
 //! - `estimate` measures the run times of methods, to know which ones are short.
 //! - `inline` lets a short method run on its caller's task, which saves a message and a task switch.

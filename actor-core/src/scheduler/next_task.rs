@@ -10,13 +10,14 @@
 use std::{
     cell::Cell,
     mem,
-    pin::pin,
     sync::{Arc, Mutex, Weak},
-    task::{Context, Wake, Waker},
+    task::{Wake, Waker},
 };
 
 use actor_wire::{
-    OnDrop, lock,
+    OnDrop,
+    assumptions::tokio::{defer_wake, empty_task},
+    lock,
     runtime::{self, Handle, try_id, workers, workers_of},
 };
 
@@ -268,7 +269,7 @@ fn wake_stranded() -> bool {
 
 /// Lets other threads have the task that tokio would run next on this thread. An empty task takes its place.
 pub(crate) fn free_next_task(system: &impl ActorSystem) {
-    drop(system.execute(Box::pin(async {})));
+    drop(system.execute(Box::pin(empty_task())));
 }
 
 /// Wakes or spawns the tasks that are stranded on any thread. Called by the watchdog, at intervals.
@@ -296,7 +297,7 @@ pub(crate) fn begin_long_method() -> OnDrop<impl FnMut() + use<>> {
 #[doc(hidden)]
 pub fn release_woken_task() {
     if MAY_BE_LONG.get() && workers() > 1 {
-        runtime::spawn(async {});
+        runtime::spawn(empty_task());
     }
 }
 
@@ -313,8 +314,7 @@ impl ThreadTasks {
     }
 
     fn wake_all_later(&self) {
-        // This wakes the waker as if its task had yielded.
-        let _ = pin!(runtime::yield_now()).poll(&mut Context::from_waker(&self.wakes_all));
+        defer_wake(&self.wakes_all);
     }
 }
 

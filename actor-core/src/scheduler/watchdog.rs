@@ -16,7 +16,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_wire::{FOR_EVER, lock};
+use actor_wire::{
+    FOR_EVER,
+    assumptions::tokio::{WorkerProgress, empty_task},
+    lock,
+};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::{
@@ -74,7 +78,7 @@ struct WatchedSystem {
 struct WatchedRuntime {
     handle: Handle,
     /// For each worker at the last look: how often it had gone to sleep or woken up, and how long it had worked.
-    workers: Vec<Option<(u64, Duration)>>,
+    workers: Vec<Option<WorkerProgress>>,
 }
 
 /// What one look at all systems has found.
@@ -136,7 +140,7 @@ pub fn forget(system: &dyn Watched) {
 
 /// Wakes a worker of `runtime` with an empty task. It looks after the sockets and timers afterwards.
 pub fn wake_worker(runtime: &Handle) {
-    runtime.spawn(Box::pin(async {}) as BoxFuture<'static, ()>);
+    runtime.spawn(Box::pin(empty_task()) as BoxFuture<'static, ()>);
 }
 
 impl Watchdog {
@@ -262,9 +266,8 @@ impl WatchedRuntime {
         let metrics = self.handle.metrics();
         let mut look = Look::default();
         for (worker, before) in self.workers.iter_mut().enumerate() {
-            let progress = (metrics.worker_park_unpark_count(worker), metrics.worker_total_busy_duration(worker));
-            // The count rises when the worker parks and when it wakes up, so it is even while the worker is awake.
-            let is_awake = progress.0.is_multiple_of(2);
+            let progress = WorkerProgress::of(&metrics, worker);
+            let is_awake = progress.is_awake();
             let is_stalled = before.replace(progress) == Some(progress) && is_awake;
             if is_awake {
                 look.is_busy = true;

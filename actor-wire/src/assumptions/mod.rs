@@ -7,4 +7,5 @@ pub mod serde;
 pub mod serde_json;
 #[cfg(test)]
 mod spy;
+pub mod tokio;
 pub mod type_names;

@@ -4,9 +4,8 @@ pub use std::time::Instant;
 use std::{
     future::{pending, poll_fn},
     hash::{BuildHasher, RandomState},
-    panic::{AssertUnwindSafe, catch_unwind},
     pin::pin,
-    task::{Context, Poll},
+    task::Context,
     time::SystemTime,
 };
 
@@ -17,7 +16,7 @@ pub use tokio::{
     time::{Sleep, sleep, sleep_until, timeout, timeout_at},
 };
 
-use crate::FOR_EVER;
+use crate::{FOR_EVER, assumptions::tokio::poll_sleep_or_end};
 
 /// Reports a panic to a future that waits for another task, and would otherwise wait forever.
 ///
@@ -56,16 +55,7 @@ pub fn sleep_until_or_end(deadline: tokio::time::Instant) -> impl Future<Output 
         let mut sleep = pin!(sleep);
         // Registers the timer, which elapses at once if the runtime has ended already.
         sleep.as_mut().reset(deadline);
-        poll_fn(|cx| {
-            // A runtime that ends lets all its timers elapse, and a `Sleep` panics if it is polled after that.
-            if sleep.is_elapsed() {
-                // Uses up some of the task's budget, as a `Sleep` would. Otherwise a loop of such waits never yields.
-                return coop::poll_proceed(cx).map(|budget| budget.made_progress());
-            }
-            // Another thread may end the runtime at this very moment.
-            catch_unwind(AssertUnwindSafe(|| sleep.as_mut().poll(cx))).unwrap_or(Poll::Ready(()))
-        })
-        .await;
+        poll_fn(|cx| poll_sleep_or_end(sleep.as_mut(), cx)).await;
     }
 }
 

@@ -19,10 +19,12 @@ use std::{
     task::{Poll, ready},
 };
 
+use actor_wire::assumptions::tokio::is_worker;
+
 pub(crate) use self::lines::LineId;
 pub(super) use self::queue::SpareThread;
 use self::{loan::Lender, queue::Polled};
-use super::{actor_runtime::ActorRuntime, inline::is_worker, pool::PoolRuntime};
+use super::{actor_runtime::ActorRuntime, pool::PoolRuntime};
 use crate::{ActorSystem, BoxFuture, Settings};
 
 /// Returns a task that runs `work`, but not on the last worker of its runtime. There it waits in `line`.

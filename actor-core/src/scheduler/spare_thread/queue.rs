@@ -9,7 +9,9 @@ use std::{
 };
 
 use actor_wire::{
-    Instant, after, lock,
+    Instant, after,
+    assumptions::tokio::is_worker,
+    lock,
     runtime::{self, Handle},
 };
 
@@ -20,10 +22,7 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, catch_panic,
-    scheduler::{
-        inline::is_worker,
-        next_task::{HeldWakes, note_poll, release_stranded, wake_after_methods},
-    },
+    scheduler::next_task::{HeldWakes, note_poll, release_stranded, wake_after_methods},
 };
 
 /// After a shorter poll, the queue waits for a worker. That is sooner than another thread would wake up.
