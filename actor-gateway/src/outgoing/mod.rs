@@ -8,5 +8,6 @@ mod service;
 mod status;
 #[cfg(feature = "tls")]
 mod tls;
+mod tonic_assumptions;
 
 pub use self::service::GrpcService;

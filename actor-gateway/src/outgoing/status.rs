@@ -8,21 +8,11 @@ use bytes::Bytes;
 use prost::Message as _;
 use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
-use super::connection::ServerConnection;
+use super::{connection::ServerConnection, tonic_assumptions::is_unreadable};
 use crate::{
     catalog::method::{Method, STATUS},
     grpc::envelope::{code_name, encode_status},
 };
-
-/// The beginnings of tonic's messages for a response that it cannot read. Only the text tells these from a server's
-/// status.
-const UNREADABLE: [&str; 5] = [
-    "Content is compressed with",
-    "Error, decoded message length too large",
-    "Error decompressing",
-    "protocol error:",
-    "Unexpected EOF decoding stream",
-];
 
 /// The call that an answer belongs to.
 pub(super) struct CallContext {
@@ -107,8 +97,7 @@ impl CallContext {
 
 /// Returns `true` if the server has sent the status, and tonic has not made it.
 pub(super) fn is_answer(status: &Status) -> bool {
-    status.source().is_none()
-        && (outcome(status).is_some() || !UNREADABLE.iter().any(|start| status.message().starts_with(start)))
+    status.source().is_none() && (outcome(status).is_some() || !is_unreadable(status))
 }
 
 /// Returns `true` if the server has not read the request, because it was closing the connection.
