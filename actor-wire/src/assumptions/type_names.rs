@@ -155,7 +155,8 @@ fn split_arguments(name: &str) -> (&str, &str) {
     (name, "")
 }
 
-fn without_lifetimes(name: &str) -> String {
+/// Rust 1.88 writes `Cow<str>`, and later versions write `Cow<'_, str>`.
+pub(crate) fn without_lifetimes(name: &str) -> String {
     name.replace("<'_>", "").replace("'_, ", "").replace("'_ ", "")
 }
 

@@ -376,7 +376,8 @@ impl Shape {
 
     /// Returns the shape of a newtype. A `Via` is named with its generic arguments, because its bytes show no structure.
     pub(super) fn newtype(name: &str, ty: &str, inner: u32) -> Self {
-        let name = if name == VIA { type_names::without_modules(ty) } else { name.into() };
+        let name =
+            if name == VIA { type_names::without_modules(&type_names::without_lifetimes(ty)) } else { name.into() };
         Self::Newtype(name.into(), inner)
     }
 
@@ -509,5 +510,17 @@ impl Member {
     /// Returns the first of the name and the aliases for which `known` is `true`, so that the reading type accepts it.
     pub(in crate::codec) fn name_among(&self, mut known: impl FnMut(&str) -> bool) -> Option<&str> {
         self.names.iter().map(|name| &**name).find(|name| known(name))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_via_has_one_name_whether_or_not_the_compiler_writes_lifetimes() {
+        for ty in ["wire::Via<wire::Postcard, alloc::Cow<str>>", "wire::Via<wire::Postcard, alloc::Cow<'_, str>>"] {
+            assert_eq!(Shape::newtype(VIA, ty, 0), Shape::Newtype("Via<Postcard, Cow<str>>".into(), 0));
+        }
     }
 }
