@@ -63,3 +63,24 @@ fn more_precisely(refusal: Refusal, text: &str) -> Refusal {
 pub(crate) fn is_end(error: &ConnectionError) -> bool {
     matches!(error, ConnectionError::ApplicationClosed(close) if close.error_code.into_inner() == 0)
 }
+
+#[cfg(test)]
+mod tests {
+    use transport_security::rustls::{CertificateError, Error, pki_types::UnixTime};
+
+    use super::*;
+
+    #[test]
+    fn rustls_names_these_three_reasons_in_the_texts_of_its_errors() {
+        let time = UnixTime::now();
+        let expected = "shop".try_into().unwrap();
+        for (error, reason) in [
+            (CertificateError::NotValidYetContext { time, not_before: time }, Refusal::NotYetValid),
+            (CertificateError::NotValidForNameContext { expected, presented: Vec::new() }, Refusal::WrongName),
+            (CertificateError::ExpiredRevocationListContext { time, next_update: time }, Refusal::StaleRevocations),
+        ] {
+            let of_alert = refusal_of_alert(error.clone().into()).unwrap();
+            assert_eq!(more_precisely(of_alert, &Error::InvalidCertificate(error).to_string()), reason);
+        }
+    }
+}
