@@ -43,7 +43,7 @@ impl Host {
         let own_ip = host.own_ip();
         ca.issue(&ip).unwrap().write_to(&host.certificates).unwrap();
         ca.issue(&own_ip).unwrap().write_to(&host.certificates).unwrap();
-        // A sender would notice if its own host dropped a packet. So the packet gets an address that the other host discards.
+        // A sender would notice if its own host dropped a packet. So the packet gets an invalid source, and the other host does.
         shell(format!(
             "ip netns add {namespace}
             ip link add peer{number} up type veth peer name eth0 netns {namespace}
@@ -54,7 +54,7 @@ impl Host {
             ip netns exec {namespace} nft 'table ip loss {{
                 set cut {{ type ipv4_addr; flags timeout; }}
                 chain arriving {{ type filter hook input priority 0; ip saddr @cut drop; }}
-                chain leaving {{ type filter hook postrouting priority 0; ip daddr @cut ip daddr set 10.79.0.1; }}
+                chain leaving {{ type filter hook postrouting priority 0; ip daddr @cut ip saddr set 224.0.0.1; }}
             }}'"
         ))
         .await;
