@@ -13,6 +13,7 @@ mod awaits;
 mod check;
 mod conditional;
 mod diagnostics;
+mod editor;
 mod expand;
 mod fragments;
 mod hook;
@@ -181,6 +182,21 @@ use proc_macro::TokenStream;
 /// # Methods with the same name
 /// If two methods of an actor and its protocols have the same name, a reference calls the actor's own method, or else
 /// that of the first impl. To reach the other method, convert the reference to its protocol.
+///
+/// # Editors
+/// rust-analyzer completes the methods of a reference, shows the types of calls, and jumps to the methods. It gets a
+/// simpler expansion than rustc, so "Expand macro" does not show what is compiled. Some mistakes, such as a second impl
+/// without `extend`, are explained only by `cargo check`. These limits apply to the editor alone:
+///
+/// - While a signature has a syntax error, references lack the methods of its impl. The same holds if `macro_rules!`
+///   passes a pattern such as `A | B` for a parameter.
+/// - Its experimental diagnostics report E0117 at the impl of a protocol for an actor of another crate.
+/// - Of two methods with the same name, it may show another one than the reference calls.
+/// - A reference may lack the methods of protocols and further impls if two of its actor's protocols are spelled alike,
+///   or if a generic actor implements one protocol for all instances and another for a single one.
+/// - `rust-analyzer.procMacro.processes` has to stay at its default of 1.
+/// - Until the editor restarts, the macro remembers each spelling of an impl's type and protocol, and of the name of the
+///   first method under `extend`. Each adds a term to the expansions of that actor's newer impls.
 ///
 /// # Constructors
 /// `#[distributed(spawn)]` marks a constructor: a function without `self`, `async` or not, that returns `Self` or

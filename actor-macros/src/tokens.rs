@@ -9,6 +9,8 @@ use syn::{
     GenericArgument, GenericParam, Generics, PathArguments, PathSegment, Type, TypeGroup, TypeParen, ext::IdentExt,
 };
 
+use crate::editor;
+
 /// Returns the name without `r#`.
 pub(crate) fn plain_name(ident: &Ident) -> String {
     ident.unraw().to_string()
@@ -22,7 +24,10 @@ pub(crate) fn ident(text: &str, at: Span) -> Ident {
 /// Does what [`ident`] does for a name from the user's code, and keeps its `r#`.
 pub(crate) fn repeated_ident(ident: &Ident) -> Ident {
     let mut repeated = ident.clone();
-    repeated.set_span(Span::call_site().located_at(ident.span()));
+    // For a generated name, the editor offers the attribute as a second definition.
+    if !editor::is_active() {
+        repeated.set_span(Span::call_site().located_at(ident.span()));
+    }
     repeated
 }
 

@@ -12,6 +12,7 @@ use super::{
     reply::{self, ReturnKind},
 };
 use crate::{
+    editor,
     model::{Method, SelfParameter},
     tokens,
 };
@@ -53,10 +54,11 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
         })
     };
     let support = &common.support;
+    let argument = editor::const_argument(&is_result);
     let form_number = reply::form(common, method);
     quote! {
         #condition const #is_result: ::core::primitive::bool = #body;
-        #condition type #checked<__Type> = #support::Checked<__Type, { #is_result }>;
+        #condition type #checked<__Type> = #support::Checked<__Type, #argument>;
         #condition const #form: ::core::primitive::u8 = #form_number;
     }
 }

@@ -6,6 +6,7 @@ use syn::{GenericParam, Generics, Ident, Type, WherePredicate, spanned::Spanned}
 
 use super::numbers::{self, ImplSeries};
 use crate::{
+    editor,
     method_generics::ListedInstance,
     model::{Actor, ActorOptions, CfgCondition, Method},
     tokens,
@@ -128,9 +129,9 @@ impl<'a> Common<'a> {
     }
 
     /// Returns `true` if an earlier own impl was for a type of the same name. Only the compiler can tell whether that
-    /// is the same type, which is an error.
+    /// is the same type, which is an error. The editor leaves that error to rustc.
     pub(crate) fn may_be_second_impl(&self) -> bool {
-        self.number.is_some_and(|number| number > 0)
+        !editor::is_active() && self.number.is_some_and(|number| number > 0)
     }
 
     /// Returns the generics with the bound that the state is `Send`. If it is not, rustc reports that once for the

@@ -9,7 +9,7 @@ use super::{
     common::{Common, declare_marker, future},
     generic_method, info, method, reply,
 };
-use crate::{attr, method_generics::ListedInstance, model::Method, tokens};
+use crate::{attr, editor, method_generics::ListedInstance, model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let common = &*generic_method::within(common, constructor);
@@ -75,13 +75,16 @@ fn registration(common: &Common<'_>, constructor: &Method, instance: &ListedInst
     let ty = instance.apply(&common.ty);
     let marker = common.marker_in_table(constructor, instance);
     let entry = tokens::ident(&format!("__{}_entry{}", constructor.name(), instance.index), constructor.ident.span());
+    let registration = editor::only_for_rustc(quote! {
+        #condition
+        #support::inventory::submit! { #support::RegisteredConstructor(&#entry) }
+    });
     quote! {
         #condition
         static #entry: #support::ConstructorEntry<<#ty as #support::Callable>::System> =
             #support::ConstructorEntry::of::<#ty, #marker>();
 
-        #condition
-        #support::inventory::submit! { #support::RegisteredConstructor(&#entry) }
+        #registration
     }
 }
 

@@ -11,82 +11,90 @@ use quote::{quote, quote_spanned};
 use super::{
     chain,
     common::{Common, allow},
-    constructor, info, method,
+    constructor, editor_chain, info, method,
     numbers::{self, ImplSeries},
     proxy, table,
 };
-use crate::{model::Actor, tokens};
+use crate::{editor, model::Actor, tokens};
 
 pub(crate) fn expand(actor: &Actor) -> TokenStream {
     let common = Common::new(actor);
-    let Common { support, ty, .. } = &common;
     let condition = &actor.condition;
     let allow = allow();
+    let view = view(&common);
+    let place = if editor::is_active() { editor_chain::extension(actor, &view) } else { place(&common, &view) };
+    let methods = actor.methods.iter().enumerate().map(|(index, method)| method::expand(&common, index, method));
+    let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
+    quote! {
+        #condition
+        #allow
+        const _: () = {
+            #place
+            #(#methods)*
+            #(#constructors)*
+        };
+    }
+}
+
+/// Generates the impl's checks, and adds its `view` to the actor's chain and its methods to the tables.
+fn place(common: &Common<'_>, view: &TokenStream) -> TokenStream {
+    let Common { support, ty, actor, .. } = common;
     let name = tokens::plain_name(&actor.ident);
     let part = numbers::number(&actor.ident, ImplSeries::Parts, "");
     let extension = numbers::number(&actor.ident, ImplSeries::Extensions, "");
     let parts_before = numbers::earlier(support, ty, &quote!(IS_PART), part);
     let extensions_before = numbers::earlier(support, ty, &quote!(IS_EXTENSION), extension);
     let own_impl = chain::own_impl(support, ty);
-    let has_own_impl = has_own_impl(&common);
+    let has_own_impl = has_own_impl(common);
     let length = info::count(&actor.methods);
-    let methods = actor.methods.iter().enumerate().map(|(index, method)| method::expand(&common, index, method));
-    let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
-    let later = table::later(&common, &quote!({ __EXTENSION + 1 }));
-    let entries = table::entries(&common);
-    let forwards = table::forwards(&common);
-    let called = table::called(&common);
-    let view = view(&common);
+    let later = table::later(common, &quote!({ __EXTENSION + 1 }));
+    let entries = table::entries(common);
+    let forwards = table::forwards(common);
+    let called = table::called(common);
     // The chain records this only for impls of protocols. The entries of a further impl say it themselves.
     let is_reentrant = false;
     let part_impl = chain::part(support, &actor.generics, ty, ty, &quote!(__Extension), is_reentrant);
     quote! {
-        #condition
-        #allow
-        const _: () = {
-            const __OWN_IMPL: #support::OwnImplInfo = #own_impl;
-            const __IS_PLACED: ::core::primitive::bool = {
-                const __HAS_OWN_IMPL: ::core::primitive::bool = __OWN_IMPL.is_of(#name);
-                #has_own_impl;
-                true
-            };
-            const _: [(); __IS_PLACED as ::core::primitive::usize] = [()];
-            type __Checked = #support::Checked<#ty, __IS_PLACED>;
-
-            const __INDEX: ::core::primitive::usize = #parts_before;
-            const __EXTENSION: ::core::primitive::usize = 1 + #extensions_before;
-            const __BEFORE: ::core::primitive::usize = <#support::Extended<__Checked, { __EXTENSION - 1 }>>::UP_TO;
-            const __START: ::core::primitive::usize = __OWN_IMPL.length + __BEFORE;
-            #later
-
-            #[automatically_derived]
-            impl #support::NumberedPart<#part> for #ty {}
-            #[automatically_derived]
-            impl #support::NumberedExtension<#extension> for #ty {}
-
-            #[automatically_derived]
-            impl #support::ExtensionLength<__EXTENSION> for #ty {
-                const UP_TO: ::core::primitive::usize = __BEFORE + #length;
-                const FROM: ::core::primitive::usize = #length + __LaterImpls::FROM;
-            }
-
-            #[automatically_derived]
-            impl #support::Extension<__EXTENSION> for #ty {
-                const METHODS: &'static [#support::Entry<Self>] = #entries;
-                const FORWARDS: &'static [#support::Forward<Self>] = #forwards;
-                const CALLED: &'static [&'static #support::MethodInfo] = #called;
-            }
-
-            const _: () = #support::assert_extends::<__Checked, { __START + #length }>(
-                <__Checked as #support::DistributedActor>::METHODS,
-                __START,
-            );
-
-            #view
-            #part_impl
-            #(#methods)*
-            #(#constructors)*
+        const __OWN_IMPL: #support::OwnImplInfo = #own_impl;
+        const __IS_PLACED: ::core::primitive::bool = {
+            const __HAS_OWN_IMPL: ::core::primitive::bool = __OWN_IMPL.is_of(#name);
+            #has_own_impl;
+            true
         };
+        const _: [(); __IS_PLACED as ::core::primitive::usize] = [()];
+        type __Checked = #support::Checked<#ty, __IS_PLACED>;
+
+        const __INDEX: ::core::primitive::usize = #parts_before;
+        const __EXTENSION: ::core::primitive::usize = 1 + #extensions_before;
+        const __BEFORE: ::core::primitive::usize = <#support::Extended<__Checked, { __EXTENSION - 1 }>>::UP_TO;
+        const __START: ::core::primitive::usize = __OWN_IMPL.length + __BEFORE;
+        #later
+
+        #[automatically_derived]
+        impl #support::NumberedPart<#part> for #ty {}
+        #[automatically_derived]
+        impl #support::NumberedExtension<#extension> for #ty {}
+
+        #[automatically_derived]
+        impl #support::ExtensionLength<__EXTENSION> for #ty {
+            const UP_TO: ::core::primitive::usize = __BEFORE + #length;
+            const FROM: ::core::primitive::usize = #length + __LaterImpls::FROM;
+        }
+
+        #[automatically_derived]
+        impl #support::Extension<__EXTENSION> for #ty {
+            const METHODS: &'static [#support::Entry<Self>] = #entries;
+            const FORWARDS: &'static [#support::Forward<Self>] = #forwards;
+            const CALLED: &'static [&'static #support::MethodInfo] = #called;
+        }
+
+        const _: () = #support::assert_extends::<__Checked, { __START + #length }>(
+            <__Checked as #support::DistributedActor>::METHODS,
+            __START,
+        );
+
+        #view
+        #part_impl
     }
 }
 

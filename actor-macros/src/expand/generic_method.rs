@@ -14,7 +14,7 @@ use super::{
     common::{Common, MethodNames, without_self},
     reply,
 };
-use crate::{method_generics::TypeList, model::Method, tokens};
+use crate::{editor, method_generics::TypeList, model::Method, tokens};
 
 /// Returns the [`Common`] for the code of one method, in which its own parameters count as generic.
 pub(crate) fn within<'c, 'a>(common: &'c Common<'a>, method: &Method) -> Cow<'c, Common<'a>> {
@@ -108,7 +108,9 @@ fn carried_types(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     let mut types: Vec<_> = method.parameters().map(|parameter| common.spelled_out(&parameter.ty)).collect();
     let declared = reply::declared(common, method);
     let MethodNames { is_result, form, .. } = MethodNames::of(method);
-    let reply = quote!(#support::ReplyOf<#declared, { #is_result }, { #form }>);
+    let is_result = editor::const_argument(&is_result);
+    let form = editor::const_argument(&form);
+    let reply = quote!(#support::ReplyOf<#declared, #is_result, #form>);
     if method.options.spawn {
         let system = &common.system;
         types.push(quote!(<#system as #support::ActorSystem>::ActorId));

@@ -11,17 +11,23 @@ use syn::ItemImpl;
 use super::{
     answer, chain,
     common::{allow, support, system},
+    editor_chain,
     numbers::{self, ImplSeries},
 };
-use crate::{model::Implementation, tokens};
+use crate::{editor, model::Implementation, tokens};
 
 pub(crate) fn expand(mut item: ItemImpl, implementation: &Implementation) -> TokenStream {
     answer::adapt(&mut item, implementation);
     let condition = &implementation.condition;
     let allow = allow();
     let implements = implements(implementation);
-    let registration =
-        if implementation.generics.params.is_empty() { concrete(implementation) } else { generic(implementation) };
+    let registration = if editor::is_active() {
+        editor_chain::implementation(implementation)
+    } else if implementation.generics.params.is_empty() {
+        concrete(implementation)
+    } else {
+        generic(implementation)
+    };
     quote! {
         #item
 

@@ -13,7 +13,7 @@ use super::{
     reply::written_result,
 };
 use crate::{
-    attr,
+    attr, editor,
     method_generics::ListedInstance,
     model::{Actor, Method, SelfParameter},
     shape::{BorrowShape, Spelling},
@@ -101,7 +101,7 @@ fn of_instance(
     let registration = if method.options.local {
         TokenStream::new()
     } else {
-        quote!(#condition #support::inventory::submit! { #support::Registered(&#info) })
+        editor::only_for_rustc(quote!(#condition #support::inventory::submit! { #support::Registered(&#info) }))
     };
     quote! {
         #condition

@@ -15,6 +15,7 @@ mod borrowing;
 mod chain;
 mod common;
 mod constructor;
+mod editor_chain;
 mod extension;
 mod generic;
 mod generic_method;

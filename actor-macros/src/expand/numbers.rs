@@ -4,6 +4,19 @@
 //! it implements a trait with its number, such as `NumberedPart<2>`. It then asks the compiler which of the earlier
 //! marks that type has. Their count is its index among the impls of that very type. The traits are in `system/bare.rs`
 //! of `actor-core`.
+//!
+//! # Assumptions
+//! rustc promises none of these. `tests/macro-errors/tests/rustc_assumptions.rs` has a test for each.
+//!
+//! - One process, with one load of the macro, expands all impls of a crate, and takes none from a cache. Otherwise two
+//!   impls of an actor get one number, and conflict.
+//! - That load serves no other crate. Otherwise a generic actor of another crate counts as one of this crate.
+//! - Attributes are expanded in the order of the source. Otherwise the reference to a generic actor lacks the methods
+//!   of its protocols, and of two methods with one name, a reference may call the other.
+//! - The `Debug` text of [`Span::call_site`] differs between expansions, even at one position in a `macro_rules!`.
+//!   Otherwise such impls get one number, and conflict.
+//!
+//! rust-analyzer needs only the first: see `editor.rs`.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +26,7 @@ use std::{
 use proc_macro2::{Ident, Span, TokenStream};
 use quote::quote;
 
-use crate::tokens;
+use crate::{editor, tokens};
 
 /// The impls that are counted together.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,11 +49,12 @@ pub(crate) enum ImplSeries {
 /// expansion.
 static IMPLS: Mutex<BTreeMap<(String, ImplSeries), Vec<String>>> = Mutex::new(BTreeMap::new());
 
-/// Returns the number of the impl that is being expanded. `label` tells impls apart that have no position.
+/// Returns the number of the impl that is being expanded.
 ///
-/// An editor expands an impl again and again, and gets the same number for it.
+/// An editor expands an impl again and again, at changing positions. There, `label` alone identifies the impl, and has
+/// to differ between the impls of one type. Types of one name may share a number, since each has its own marks.
 pub(crate) fn number(actor: &Ident, series: ImplSeries, label: &str) -> usize {
-    let this = format!("{label} {:?}", Span::call_site());
+    let this = if editor::is_active() { label.to_owned() } else { format!("{label} {:?}", Span::call_site()) };
     with(actor, series, |known| {
         if let Some(number) = known.iter().position(|other| *other == this) {
             return number;

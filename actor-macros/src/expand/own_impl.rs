@@ -26,7 +26,7 @@ pub(crate) fn checks(common: &Common<'_>) -> TokenStream {
     let state = tokens::located(ty.clone(), at);
     let mut is_only = None;
     let mut choice = None;
-    if number > 0 {
+    if common.may_be_second_impl() {
         let earlier = numbers::earlier(support, ty, &quote!(IS_OWN_IMPL), number);
         let flag = tokens::ident("__IS_ONLY", at);
         let declaration = numbers::choice(support, ty);

@@ -8,7 +8,7 @@ use quote::{ToTokens, quote};
 use syn::{GenericArgument, Generics, PathArguments, Type, TypeParamBound, WherePredicate, parse_quote};
 
 use super::common::{Common, MethodNames};
-use crate::{model::Method, tokens};
+use crate::{editor, model::Method, tokens};
 
 /// How the macro finds out whether a method returns a `Result`.
 pub(crate) enum ReturnKind<'a> {
@@ -45,19 +45,23 @@ pub(crate) fn declared(common: &Common<'_>, method: &Method) -> TokenStream {
 pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
     let support = &common.support;
     let MethodNames { is_result, form, .. } = MethodNames::of(method);
+    let is_result = editor::const_argument(&is_result);
+    let form = editor::const_argument(&form);
     let declared = declared(common, method);
     if method.options.local {
-        return quote!(#support::LocalReply<#declared, { #is_result }>);
+        return quote!(#support::LocalReply<#declared, #is_result>);
     }
-    quote!(#support::ReplyOf<#declared, { #is_result }, { #form }>)
+    quote!(#support::ReplyOf<#declared, #is_result, #form>)
 }
 
 /// Returns the impl whose functions convert the error of what the method has returned.
 pub(crate) fn conversion(common: &Common<'_>, method: &Method) -> TokenStream {
     let support = &common.support;
     let MethodNames { is_result, form, .. } = MethodNames::of(method);
+    let is_result = editor::const_argument(&is_result);
+    let form = editor::const_argument(&form);
     let declared = declared(common, method);
-    quote!(<#support::As<#declared, { #is_result }> as #support::InForm<{ #form }>>)
+    quote!(<#support::As<#declared, #is_result> as #support::InForm<#form>>)
 }
 
 /// Generates a block that is `true` if `ty` is a `Result`, under any name.

@@ -12,7 +12,7 @@ use super::{
     common::{Common, MethodNames},
     hooks, info, on_reply,
 };
-use crate::{method_generics::ListedInstance, model::Method, tokens};
+use crate::{editor, method_generics::ListedInstance, model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     let Common { support, implementor, bounded, generics, first_part, .. } = common;
@@ -89,9 +89,9 @@ pub(crate) fn later(common: &Common<'_>, next: &TokenStream) -> TokenStream {
     }
 }
 
-/// Returns `true` if the actor can have further impls.
+/// Returns `true` if further impls can add to the actor's tables. The editor reads no table.
 fn is_extensible(common: &Common<'_>) -> bool {
-    !common.actor.is_protocol && !tokens::has_arguments(&common.actor.ty)
+    !editor::is_active() && !common.actor.is_protocol && !tokens::has_arguments(&common.actor.ty)
 }
 
 /// Generates the table `METHODS`.
