@@ -1,0 +1,36 @@
+//! Protocols, and an actor that has the name of one in the program.
+
+use distributed_actor::distributed_actor;
+
+#[distributed_actor]
+pub trait Named {
+    fn title(&self) -> String;
+}
+
+#[distributed_actor]
+pub trait Greeter: Named {
+    async fn greet(&mut self, guest: &str) -> char;
+}
+
+#[distributed_actor]
+pub trait Sink<E> {
+    fn put(&mut self, event: E) -> bool;
+}
+
+pub struct Shop;
+
+#[distributed_actor]
+impl Shop {
+    #[distributed]
+    pub fn lend(&self) -> i8 {
+        0
+    }
+}
+
+#[distributed_actor(extend)]
+impl Shop {
+    #[distributed]
+    pub fn renew(&self) -> i16 {
+        0
+    }
+}
