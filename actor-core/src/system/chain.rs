@@ -31,6 +31,7 @@ pub trait View<A: ?Sized + Callable, Rest> {
 /// The supertrait of all views.
 pub trait Viewed<A: ?Sized + Callable>: Send + Sync {
     /// Returns the actor that the view calls.
+    #[doc(hidden)]
     fn __target(&self) -> &Target<A>;
 }
 
