@@ -93,15 +93,17 @@ pub trait NumberedExtension<const NUMBER: usize> {}
 
 /// Tells which numbered marks `A` has, with [`NotMarked`] in scope. Each kind has a trait of its own, so that the compiler
 /// does not look at the marks of one kind to read those of another, which would be a cycle.
+///
+/// `A` may be unsized, because rust-analyzer asks about a generic actor with stand-ins for its parameters.
 #[derive(Debug)]
-pub struct Numbered<A, const NUMBER: usize>(PhantomData<A>);
+pub struct Numbered<A: ?Sized, const NUMBER: usize>(PhantomData<A>);
 
 impl<A: NumberedOwnImpl<NUMBER>, const NUMBER: usize> Numbered<A, NUMBER> {
     /// `A` has the mark.
     pub const IS_OWN_IMPL: bool = true;
 }
 
-impl<A: NumberedPart<NUMBER>, const NUMBER: usize> Numbered<A, NUMBER> {
+impl<A: ?Sized + NumberedPart<NUMBER>, const NUMBER: usize> Numbered<A, NUMBER> {
     /// `A` has the mark.
     pub const IS_PART: bool = true;
 }
@@ -131,7 +133,7 @@ pub trait NotMarked {
     const IS_EXTENSION: bool = false;
 }
 
-impl<A, const NUMBER: usize> NotMarked for Numbered<A, NUMBER> {}
+impl<A: ?Sized, const NUMBER: usize> NotMarked for Numbered<A, NUMBER> {}
 
 impl<A, Which> NotMarked for Marked<A, Which> {}
 

@@ -105,7 +105,12 @@ fn any_instance(generics: &Generics, ty: &Type) -> TokenStream {
         instance = tokens::with_argument(instance, &parameter.ident, &parse_quote!(()));
     }
     for parameter in generics.const_params() {
-        instance = tokens::with_argument(instance, &parameter.ident, &Type::Verbatim(quote!(0)));
+        let value = match tokens::text(&parameter.ty).as_str() {
+            "bool" => quote!(false),
+            "char" => quote!('a'),
+            _ => quote!(0),
+        };
+        instance = tokens::with_argument(instance, &parameter.ident, &Type::Verbatim(value));
     }
     instance
 }

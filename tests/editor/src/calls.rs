@@ -77,6 +77,14 @@ pub async fn generic_system(actor: ActorRef<generic::Ring<Node, 3>>) {
     let _reply = actor.title().await; // Result<String, CallError>
 }
 
+pub async fn other_constants(actor: ActorRef<generic::Switch<true, 'x'>>) {
+    let _reply = actor.title().await; // Result<String, CallError>
+}
+
+pub async fn associated_type_in_last_field(actor: ActorRef<generic::Latest<std::ops::Range<u8>>>) {
+    let _reply = actor.title().await; // Result<String, CallError>
+}
+
 pub async fn constructed(node: Node) {
     let Ok(actor) = node.spawn_on(node.id(), others::Counter::spawn_create()).await else { return };
     let _reply = actor.add(1).await; // Result<u8, CallError>

@@ -80,3 +80,41 @@ impl Gauge<char> {
         self.0
     }
 }
+
+pub struct Switch<const IS_ON: bool, const KEY: char>;
+
+#[distributed_actor]
+impl<const IS_ON: bool, const KEY: char> Switch<IS_ON, KEY> {}
+
+#[distributed_actor]
+impl<const IS_ON: bool, const KEY: char> Sink<u8> for Switch<IS_ON, KEY> {
+    fn put(&mut self, _event: u8) -> bool {
+        true
+    }
+}
+
+#[distributed_actor]
+impl<const IS_ON: bool, const KEY: char> Named for Switch<IS_ON, KEY> {
+    fn title(&self) -> String {
+        String::new()
+    }
+}
+
+pub struct Latest<I: Iterator>(pub I::Item);
+
+#[distributed_actor]
+impl<I: Iterator<Item: Send> + 'static> Latest<I> {}
+
+#[distributed_actor]
+impl<I: Iterator<Item: Send> + 'static> Sink<u8> for Latest<I> {
+    fn put(&mut self, _event: u8) -> bool {
+        true
+    }
+}
+
+#[distributed_actor]
+impl<I: Iterator<Item: Send> + 'static> Named for Latest<I> {
+    fn title(&self) -> String {
+        String::new()
+    }
+}
