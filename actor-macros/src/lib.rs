@@ -188,6 +188,7 @@ use proc_macro::TokenStream;
 /// simpler expansion than rustc, so "Expand macro" does not show what is compiled. Some mistakes, such as a second impl
 /// without `extend`, are explained only by `cargo check`. These limits apply to the editor alone:
 ///
+/// - "Rename" and "Find references" miss the calls of a private method through references. Make it `pub(crate)` first.
 /// - While a signature has a syntax error, references lack the methods of its impl. The same holds if `macro_rules!`
 ///   passes a pattern such as `A | B` for a parameter.
 /// - Its experimental diagnostics report E0117 at the impl of a protocol for an actor of another crate.
