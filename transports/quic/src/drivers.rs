@@ -1,6 +1,6 @@
 //! quinn's tasks, which a port can run and end itself.
 //!
-//! This relies on what quinn does not promise, and each of the tests below checks one such assumption.
+//! This relies on what quinn does not promise, and the tests below check these assumptions.
 
 use std::{
     fmt,
@@ -146,11 +146,12 @@ impl Driver {
 
     fn poll(&self, cx: &mut Context<'_>) -> Poll<()> {
         let mut task = lock(&self.task);
-        let Some(Task { future, waker }) = &mut *task else { return Poll::Ready(()) };
-        waker.clone_from(cx.waker());
-        let polled = future.as_mut().poll(cx);
-        if polled.is_ready() {
-            *task = None;
+        // Taken out, so that a driver that panics has ended. Otherwise it would look like a shutdown, and close the port.
+        let Some(mut running) = task.take() else { return Poll::Ready(()) };
+        running.waker.clone_from(cx.waker());
+        let polled = running.future.as_mut().poll(cx);
+        if polled.is_pending() {
+            *task = Some(running);
         }
         polled
     }
@@ -230,5 +231,16 @@ mod tests {
         driver.end();
         drivers.run_once();
         assert_eq!(endpoint.open_connections(), 1);
+    }
+
+    #[tokio::test]
+    async fn a_driver_that_panics_is_not_taken_for_a_shutdown() {
+        let (report, shutdowns) = std::sync::mpsc::channel();
+        let drivers = Drivers::new(move || report.send(()).unwrap());
+        drivers.spawn(Box::pin(async { panic!("a fault in one connection") }));
+        while !drivers.tasks.all().is_empty() {
+            tokio::task::yield_now().await;
+        }
+        assert_eq!(shutdowns.try_iter().count(), 0);
     }
 }
