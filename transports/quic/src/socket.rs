@@ -15,6 +15,18 @@ use crate::peer_ports::PeerPorts;
 /// on a long link. The memory is taken only while packets wait.
 const BUFFER_BYTES: usize = 8 << 20;
 
+/// Returns the socket of a listener.
+pub(crate) fn listen(local: SocketAddr) -> io::Result<UdpSocket> {
+    let socket = UdpSocket::bind(local)?;
+    // Packets for a host that has left the local network stay in the send buffer for 3 s, while Linux looks for that host.
+    // A full buffer holds up all other clients.
+    #[cfg(any(target_os = "linux", target_os = "android"))]
+    if nix::sys::socket::setsockopt(&socket, nix::sys::socket::sockopt::SndBufForce, &BUFFER_BYTES).is_err() {
+        let _ = SockRef::from(&socket).set_send_buffer_size(BUFFER_BYTES);
+    }
+    Ok(socket)
+}
+
 /// Returns a socket for one connection to `remote`.
 pub(crate) fn dial(remote: SocketAddr) -> io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(remote), Type::DGRAM, None)?;
@@ -63,4 +75,17 @@ fn enlarge_buffer(socket: &UdpSocket) -> io::Result<()> {
         bytes /= 2;
     }
     Ok(())
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listener_has_a_larger_send_buffer_than_other_sockets() {
+        let local = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let size = |socket: UdpSocket| SockRef::from(&socket).send_buffer_size().unwrap();
+        let default = size(UdpSocket::bind(local).unwrap());
+        assert!(size(listen(local).unwrap()) > default.min(BUFFER_BYTES));
+    }
 }

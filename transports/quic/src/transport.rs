@@ -1,9 +1,6 @@
 //! The QUIC transport and its listener.
 
-use std::{
-    net::{SocketAddr, UdpSocket},
-    sync::Arc,
-};
+use std::{net::SocketAddr, sync::Arc};
 
 use actor_transport::{Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any};
 use async_trait::async_trait;
@@ -16,6 +13,7 @@ use crate::{
     connection::{accepted, dial},
     port::{OpenPort, PortUse},
     resets::endpoint_config,
+    socket,
 };
 
 /// Open connections above which new clients first have to prove that they own their address (QUIC Retry).
@@ -65,7 +63,7 @@ impl Transport for QuicTransport {
         let config = server(&self.tls)?;
         let mut last = no_address(address);
         for local in lookup_host(address.host_and_port()?).await? {
-            match UdpSocket::bind(local) {
+            match socket::listen(local) {
                 Ok(socket) => {
                     let bound = socket.local_addr()?;
                     let (port, endpoint) = OpenPort::new(socket, endpoint_config(&self.tls, bound)?, Some(config))?;
