@@ -11,7 +11,7 @@ use distributed_actor::{
 use futures::FutureExt;
 use tokio::{
     runtime::{Builder, Handle},
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use super::relay::{Relay, bind, resets};
@@ -120,6 +120,22 @@ async fn a_client_keeps_its_connection_when_a_nat_gives_it_another_port() {
 }
 
 #[tokio::test]
+async fn a_client_keeps_its_connection_when_a_reply_meets_the_port_that_a_nat_has_closed() {
+    let Scene { server, relay, client, worker, .. } = scene().await;
+    let lost = server.watch_node(client.id());
+    // The time for a new port has to count from the latest packet, and not from the handshake.
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_secs(1)).await;
+    tokio::time::resume();
+    for _ in 0..50 {
+        assert_eq!(worker.halve(2).await, Ok(1));
+    }
+    relay.state().closes_port = true;
+    assert_eq!(worker.halve(2).await, Ok(1));
+    assert!(timeout(Duration::from_secs(1), lost).await.is_err());
+}
+
+#[tokio::test]
 async fn a_client_that_returns_from_main_closes_its_connection_behind_its_messages() {
     let tls = certificate();
     for mut runtime in [Builder::new_current_thread(), Builder::new_multi_thread()] {
@@ -152,6 +168,17 @@ async fn a_raised_silence_max_holds_for_minutes() {
     relay.state().is_cut = false;
     assert_eq!(worker.halve(2).await, Ok(1));
     assert_eq!(losses.map(FutureExt::now_or_never), [None, None]);
+}
+
+#[tokio::test]
+async fn a_client_that_has_vanished_is_given_up_after_fifteen_minutes() {
+    let Scene { server, relay, client, worker: _worker, .. } = scene().await;
+    let lost = server.watch_node(client.id());
+    relay.state().is_cut = true;
+    tokio::time::pause();
+    let cut = Instant::now();
+    lost.await;
+    assert!((890..910).contains(&cut.elapsed().as_secs()), "{:?}", cut.elapsed());
 }
 
 #[tokio::test]

@@ -37,6 +37,8 @@ pub(crate) struct State {
     pub(crate) latest: Vec<u8>,
     /// The server sees the client's next packet come from another port.
     pub(crate) changes_port: bool,
+    /// The port changes just after the client's next packet, so that the server answers to a closed one.
+    pub(crate) closes_port: bool,
 }
 
 impl Relay {
@@ -112,6 +114,9 @@ async fn pass(front: UdpSocket, server: SocketAddr, state: Arc<Mutex<State>>) {
                     back = bind_for(server).await;
                 }
                 let _ = back.send_to(&packet, server).await;
+                if std::mem::take(&mut state.lock().unwrap().closes_port) {
+                    back = bind_for(server).await;
+                }
                 // The server reads before its buffer overflows.
                 if delayed.len().is_multiple_of(16) {
                     yield_now().await;

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_transport::{DialTarget, TransportError};
 use quinn::{
-    ClientConfig, ServerConfig, TransportConfig,
+    ClientConfig, ServerConfig, TransportConfig, VarInt,
     crypto::rustls::{QuicClientConfig, QuicServerConfig},
 };
 use transport_security::{Alpn, Tls};
@@ -28,6 +28,11 @@ pub(crate) fn server(tls: &Tls) -> Result<ServerConfig, TransportError> {
 /// Idle time after which a packet is sent. Only the answer to a packet shows that a peer has crashed, and an idle session
 /// pings less often. It also finds the end of an outage.
 const KEEP_ALIVE: Duration = Duration::from_millis(750);
+/// Time after a client's last packet in which it can show a new port: `KEEP_ALIVE` and a round trip. It is below the second
+/// in which a server notices a killed client.
+pub(crate) const NEW_PORT_TIME: Duration = Duration::from_millis(900);
+/// Silence after which a peer is given up, even if the session would wait forever. TCP on Linux waits as long.
+const IDLE_MILLISECONDS_MAX: u32 = 15 * 60 * 1000;
 
 /// Bytes in flight on one stream, and on all together. A session has up to 24 MiB in flight to one actor, and quinn
 /// returns a stream's credit in eighths.
@@ -41,8 +46,7 @@ pub(crate) const BULK_STREAMS: u8 = 8;
 /// Allows the streams that a session uses: a bidirectional one, and in each direction several for large messages.
 fn transport() -> Arc<TransportConfig> {
     let mut config = TransportConfig::default();
-    // The session decides how long a peer may be silent.
-    config.max_idle_timeout(None);
+    config.max_idle_timeout(Some(VarInt::from_u32(IDLE_MILLISECONDS_MAX).into()));
     config.keep_alive_interval(Some(KEEP_ALIVE));
     config.congestion_controller_factory(Arc::new(ProbingCubicConfig));
     config.stream_receive_window(IN_FLIGHT_BYTES_MAX.into());

@@ -7,10 +7,11 @@ use actor_transport::{
     Connection, TransportError,
 };
 use quinn::{ClientConfig, EndpointConfig, Incoming, RecvStream, SendStream, ServerConfig};
+use tokio::time::timeout_at;
 use transport_security::{CHANNEL_BINDING_LABEL, proof, rustls::pki_types::CertificateDer};
 
 use crate::{
-    config::BULK_STREAMS,
+    config::{BULK_STREAMS, NEW_PORT_TIME},
     drivers::Driver,
     error::{port_closed, transport_error},
     halves::{QuicReceiver, QuicSender},
@@ -69,8 +70,8 @@ pub(crate) fn accepted(incoming: Incoming, config: Arc<ServerConfig>, port: Port
     CARRIES.accepted(remote, handshake)
 }
 
-/// Frees the connection of a handshake that fails or is dropped. Without an idle timeout, quinn would forever keep one whose
-/// very first packet has closed it.
+/// Frees the connection of a handshake that fails or is dropped. If its very first packet has closed it, quinn would keep
+/// it until the idle timeout.
 struct UnfinishedHandshake(Option<Driver>);
 
 impl Drop for UnfinishedHandshake {
@@ -100,7 +101,13 @@ async fn close_with_peer_port(connection: quinn::Connection, driver: Driver, wat
         _ = connection.closed() => return,
         _ = watch.closed.wait() => {}
     }
-    // The last packets may have a goodbye, or show that a NAT has given the peer another port.
+    // A NAT may have given the client another port, from which its next packet then comes.
+    if connection.side().is_server()
+        && let Some(heard) = watch.heard()
+    {
+        let _ = timeout_at(heard + NEW_PORT_TIME, connection.closed()).await;
+    }
+    // The last packets may have a goodbye, or that other port.
     driver.run_once();
     if connection.close_reason().is_none() && connection.remote_address() == watch.address {
         connection.close(0_u8.into(), &[]);

@@ -173,7 +173,14 @@ impl AsyncUdpSocket for ReportingSocket {
                 receive()
             };
             match received {
-                Ok(count) => return Poll::Ready(Ok(count)),
+                Ok(count) => {
+                    if self.is_listener {
+                        for packet in &meta[..count] {
+                            self.peers.note_arrival(packet.addr);
+                        }
+                    }
+                    return Poll::Ready(Ok(count));
+                }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     for watcher in reports.pending.drain(..) {
                         let _ = watcher.set(());

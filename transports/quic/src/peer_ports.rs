@@ -8,7 +8,7 @@ use std::{
 };
 
 use actor_wire::lock;
-use tokio::sync::SetOnce;
+use tokio::{sync::SetOnce, time::Instant};
 
 /// Set once a peer's port is known to be closed, and all that the peer has sent was read from the socket.
 pub(crate) type PortClosed = Arc<SetOnce<()>>;
@@ -23,6 +23,8 @@ pub(crate) struct PeerPorts(Mutex<HashMap<(IpAddr, u16), PeerPort>>);
 struct PeerPort {
     /// The connection id in the latest packet to the peer.
     sent_id: Option<[u8; QUOTE_LENGTH - 1]>,
+    /// When the latest packet has come from there. Only a listener notes that.
+    heard: Instant,
     closed: PortClosed,
 }
 
@@ -30,7 +32,7 @@ impl PeerPorts {
     /// Watches a port until the result is dropped. Of several connections with one port, only the latest is notified.
     pub(crate) fn watch(self: &Arc<Self>, address: SocketAddr) -> PortWatch {
         let closed = PortClosed::default();
-        lock(&self.0).insert(key(address), PeerPort { sent_id: None, closed: closed.clone() });
+        lock(&self.0).insert(key(address), PeerPort { sent_id: None, heard: Instant::now(), closed: closed.clone() });
         PortWatch { peers: self.clone(), address, closed }
     }
 
@@ -40,6 +42,13 @@ impl PeerPorts {
         let Some(peer) = peers.get_mut(&key(to)) else { return true };
         peer.sent_id = connection_id(packet);
         !peer.closed.initialized()
+    }
+
+    /// Notes a packet from a peer.
+    pub(crate) fn note_arrival(&self, from: SocketAddr) {
+        if let Some(peer) = lock(&self.0).get_mut(&key(from)) {
+            peer.heard = Instant::now();
+        }
     }
 
     /// Returns `true` if `quote` is the beginning of a recent packet to this peer.
@@ -68,6 +77,13 @@ pub(crate) struct PortWatch {
     peers: Arc<PeerPorts>,
     pub(crate) address: SocketAddr,
     pub(crate) closed: PortClosed,
+}
+
+impl PortWatch {
+    /// Returns when a listener has last received a packet from the port.
+    pub(crate) fn heard(&self) -> Option<Instant> {
+        lock(&self.peers.0).get(&key(self.address)).map(|peer| peer.heard)
+    }
 }
 
 impl Drop for PortWatch {

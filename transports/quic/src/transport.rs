@@ -24,7 +24,8 @@ const UNVALIDATED_MAX: usize = 128;
 /// A node's port is free when it has closed or shut down. After `close`, the packets that the network loses are not sent again.
 ///
 /// Messages above 16 KiB travel apart from small ones, on eight QUIC streams in each direction. A connection carries up to
-/// 28 MiB in a round trip. With a node of 0.1.5 or earlier, it ends after 10 s of silence, even if `Limits::silence_max` is longer.
+/// 28 MiB in a round trip. It ends after 15 minutes of silence, even if `Limits::silence_max` is longer. With a node of 0.1.5
+/// or earlier, it does so after 10 s.
 ///
 /// If a node refuses a peer's certificate, it sends the reason in a single packet. If that is lost, the peer sees only
 /// that the connection was reset.
@@ -40,6 +41,9 @@ const UNVALIDATED_MAX: usize = 128;
 ///
 /// Otherwise the node notices after `Limits::silence_max`. So does a server whose client has changed its address, or whose client's
 /// host does not quote the packet in its report. By default, Linux sends another host six reports at once, and then one in a second.
+///
+/// A firewall that rejects packets looks like a crash. So can a NAT that closes a client's port and gives it another, if the
+/// round trip takes over 100 ms, or if the client is of 0.1.5 or earlier.
 #[derive(Debug, Clone)]
 pub struct QuicTransport {
     tls: Tls,
