@@ -327,7 +327,9 @@ async fn an_address_that_cannot_be_used_says_why() {
     }
     let taken = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
     let error = Node::builder().listen(taken.address()).start().await.unwrap_err();
-    assert!(matches!(error, SystemError::BadAddress { .. }) && error.to_string().contains("in use"), "{error}");
+    // Each system has its own words for that.
+    let in_use = std::net::TcpListener::bind(taken.address().rest()).unwrap_err().to_string();
+    assert!(matches!(error, SystemError::BadAddress { .. }) && error.to_string().contains(&in_use), "{error}");
     let taken = Node::builder().listen("mem://?").start().await.unwrap();
     let error = Node::builder().listen(taken.address()).start().await.unwrap_err().to_string();
     assert_eq!(

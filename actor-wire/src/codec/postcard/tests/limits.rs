@@ -89,6 +89,11 @@ fn a_length_of_2_to_the_64_minus_1_is_refused() {
     assert_eq!(refusal::<(Bytes,)>(message.clone()), too_long);
     assert_eq!(refusal::<char>(message.clone()), too_long);
     assert_eq!(refusal::<Vec<u8>>(message.clone()), too_long);
+    if usize::BITS < 64 {
+        assert_eq!(refusal::<Vec<u64>>(message), too_long);
+    }
+    // The greatest count that gets as far as the limit of memory.
+    let message = [varint(usize::MAX as u64), vec![0; 100]].concat();
     for said in [
         refusal::<Vec<u64>>(message.clone()),
         refusal::<Vec<String>>(message.clone()),
@@ -111,7 +116,7 @@ fn a_length_beyond_the_bytes_left_is_refused_at_the_first_element() {
 
 #[test]
 fn a_vector_of_units_is_bounded() {
-    assert!(refusal::<Vec<()>>(varint(u64::MAX)).contains("more memory"));
+    assert!(refusal::<Vec<()>>(varint(usize::MAX as u64)).contains("more memory"));
     assert!(refusal::<Vec<()>>(varint(100_000)).contains("more memory"));
     assert_eq!(decode::<Vec<()>>(varint(60_000)).unwrap().len(), 60_000);
     let error = decode_front::<Vec<()>>(&mut varint(1_000_000).into(), &DecodeLimits::default()).unwrap_err();
@@ -297,8 +302,9 @@ fn values_take_of_shared_memory_what_they_need_and_are_refused_without_it() {
     assert_eq!(taken(&vec![1_u8; 10_000], FREE), Ok(10_000));
     assert_eq!(taken(&Bytes::from(vec![1; 10_000]), FREE), Ok(10_000));
     let strings = vec!["x".repeat(10); 1000];
-    assert_eq!(taken(&strings, FREE), Ok(34_000 - 512));
-    for refused in [taken(&vec![1_u64; 10_000], 70_000), taken(&vec![1_u8; 10_000], 9999), taken(&strings, 30_000)] {
+    assert_eq!(taken(&strings, FREE), Ok(1000 * (size_of::<String>() + 10) - 512));
+    let scant = 1000 * (size_of::<String>() + 6);
+    for refused in [taken(&vec![1_u64; 10_000], 70_000), taken(&vec![1_u8; 10_000], 9999), taken(&strings, scant)] {
         assert!(refused.unwrap_err().to_string().contains("more bytes of memory"));
     }
 }

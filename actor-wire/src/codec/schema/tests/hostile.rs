@@ -23,8 +23,8 @@ fn refused<R: Serde>(nodes: Vec<Shape>, bytes: &[u8]) -> String {
     }
 }
 
-/// 2^55 as a varint.
-const HUGE: &[u8] = &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f];
+/// 2^32 - 1 as a varint: the greatest length that machines with 32 bits read, too.
+const HUGE: &[u8] = &[0xff, 0xff, 0xff, 0xff, 0x0f];
 
 #[test]
 fn a_list_of_values_that_take_no_bytes_is_refused() {

@@ -138,7 +138,7 @@ fn unpacking_takes_shared_memory_and_gives_it_back() {
     assert_eq!(read(packed.clone(), 1 << 20), read(plain.clone(), 1 << 20));
     assert_eq!(read(packed.clone(), plain.len() as isize / 2), (false, 0));
 
-    let endless = [&packed[..18], &postcard::to_allocvec(&(1_u64 << 40)).unwrap()].concat();
+    let endless = [&packed[..18], &postcard::to_allocvec(&usize::MAX).unwrap()].concat();
     assert!(arrive::<Value>(endless.into(), &Ok(None)).unwrap_err().contains("more memory"));
 }
 
