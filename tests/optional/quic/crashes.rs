@@ -47,7 +47,7 @@ struct Scene {
 async fn scene() -> Scene {
     let tls = certificate();
     let server = serve(&tls, ANY).await;
-    let relay = Relay::to(&server.address()).await;
+    let relay = Relay::to(server.address()).await;
     let client = patient(&tls).start().await.unwrap();
     let worker: ActorRef<Worker> = client.service(&relay.address, "worker").unwrap();
     assert_eq!(worker.halve(2).await, Ok(1));
@@ -81,14 +81,14 @@ async fn a_server_that_has_restarted_resets_the_connection_of_an_idle_client() {
 async fn only_a_successor_with_the_same_key_and_address_sends_resets_and_it_does_for_all_clients() {
     let Scene { tls, server, relay, client: _client, worker: _worker } = scene().await;
     let packet = relay.state().latest.clone();
-    assert!(!resets(&serve(&tls, ANY).await.address(), &packet).await, "a second server with the same certificate");
+    assert!(!resets(serve(&tls, ANY).await.address(), &packet).await, "a second server with the same certificate");
     let server = crash_and_restart(server, &relay, &certificate()).await;
-    assert!(!resets(&server.address(), &packet).await, "a successor with another key");
+    assert!(!resets(server.address(), &packet).await, "a successor with another key");
     let server = crash_and_restart(server, &relay, &tls).await;
     for _ in 0..300 {
-        assert!(resets(&server.address(), &packet).await);
+        assert!(resets(server.address(), &packet).await);
     }
-    assert!(!resets(&server.address(), &[0x40; 100]).await, "a packet of another protocol");
+    assert!(!resets(server.address(), &[0x40; 100]).await, "a packet of another protocol");
 }
 
 #[tokio::test]
@@ -141,7 +141,7 @@ async fn a_client_that_returns_from_main_closes_its_connection_behind_its_messag
     for mut runtime in [Builder::new_current_thread(), Builder::new_multi_thread()] {
         let server = serve(&tls, ANY).await;
         // The relay hides that the client's port is closed.
-        let relay = Relay::to(&server.address()).await;
+        let relay = Relay::to(server.address()).await;
         let address = relay.address.clone();
         let tls = tls.clone();
         let main = async move {

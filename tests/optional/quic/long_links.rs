@@ -17,7 +17,7 @@ async fn connect(round_trip: Duration) -> (Node, Relay, Node, ActorRef<Worker>) 
     let transport = QuicTransport::new(DevelopmentCa::new().unwrap().tls("node").unwrap());
     let server = Node::builder().transport(transport.clone()).listen("quic://127.0.0.1:0").start().await.unwrap();
     server.register("worker", &server.spawn(Worker::default())).unwrap();
-    let relay = Relay::to(&server.address()).await;
+    let relay = Relay::to(server.address()).await;
     relay.state().delay = round_trip;
     let client = Node::builder().transport(transport).start().await.unwrap();
     let worker: ActorRef<Worker> = client.lookup(&relay.address, "worker").await.unwrap();

@@ -163,7 +163,7 @@ fn boxed_values_that_lists_do_not_show_count_as_well() {
 fn many_empty_lists_count_as_what_they_take() {
     let message = [varint(1_000_000), vec![0; 1_000_000]].concat();
     assert_eq!(decode::<Vec<Vec<u8>>>(message.clone()).unwrap().len(), 1_000_000);
-    let tight = DecodeLimits { heap_per_message_byte: 23, ..tight() };
+    let tight = DecodeLimits { heap_per_message_byte: size_of::<Vec<u8>>() - 1, ..tight() };
     decode_front::<Vec<Vec<u8>>>(&mut message.into(), &tight).unwrap_err();
 }
 
