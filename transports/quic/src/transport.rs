@@ -43,7 +43,7 @@ const UNVALIDATED_MAX: usize = 128;
 /// host does not quote the packet in its report. By default, Linux sends another host six reports at once, and then one in a second.
 ///
 /// A firewall that rejects packets looks like a crash. So can a NAT that closes a client's port and gives it another, if the
-/// round trip takes over 100 ms, or if the client is of 0.1.5 or earlier.
+/// round trip takes over 100 ms, if the client is paused or offline at that moment, or if it is of 0.1.5 or earlier.
 #[derive(Debug, Clone)]
 pub struct QuicTransport {
     tls: Tls,
