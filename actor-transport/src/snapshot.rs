@@ -71,6 +71,11 @@ impl SnapshotRequest {
     pub(crate) fn listed_max(&self) -> usize {
         self.limit.min(LISTED_MAX)
     }
+
+    /// Returns the request as it is sent. A node with 32 bits could not read a greater limit.
+    pub(crate) fn for_peer(&self) -> Self {
+        self.clone().limit(self.listed_max())
+    }
 }
 
 impl Default for SnapshotRequest {

@@ -39,7 +39,7 @@ impl Node {
         if node == self.inner.id {
             return Ok(diagnose(&self.inner, request).await);
         }
-        DIAGNOSE.ask(&self.inner.link_by_id(node)?, request).await
+        DIAGNOSE.ask(&self.inner.link_by_id(node)?, &request.for_peer()).await
     }
 }
 

@@ -75,7 +75,7 @@ impl Node {
         if node == self.inner.id {
             return Ok(snapshot_in_steps(&self.inner, request).await);
         }
-        SNAPSHOT.ask(&self.inner.link_by_id(node)?, request).await
+        SNAPSHOT.ask(&self.inner.link_by_id(node)?, &request.for_peer()).await
     }
 
     /// Returns everything that is known about one actor, on this node or another one.
