@@ -5,6 +5,7 @@
 mod by_hand;
 mod history;
 mod limits;
+mod machines;
 mod positions;
 mod random;
 mod released;
