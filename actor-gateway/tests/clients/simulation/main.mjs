@@ -366,6 +366,22 @@ const withSocket = {
     same(page.online.length, reports);
   },
 
+  async subscriptions_that_hold_all_connections_are_no_outage(world, page) {
+    const watched = page.watch(8);
+    // A request that waits for a connection is given up after 35 s.
+    for (const time of [37_000, 45_000, 80_000]) {
+      await world.run(1000);
+      world.handshakes = "refuse";
+      world.cut();
+      await world.run(1000);
+      const reports = page.online.length;
+      await world.run(time);
+      world.handshakes = "work";
+      await page.recovers(watched);
+      same(page.online.length, reports);
+    }
+  },
+
   async handshakes_that_always_hang_do_not_hold_up_live_values(world, page) {
     world.handshakes = "hang";
     const watched = page.watch(3);
