@@ -25,6 +25,8 @@ type $attempt = {
   isWithdrawn: boolean;
   // `true` if another copy of the request may have run, whatever the answer says.
   wasResent: boolean;
+  // `true` if it was given up while other answers held connections of the browser. That shows no outage, in which those fail too.
+  mayBeQueued?: boolean;
   inbox: $item[];
   wake: () => void;
   // The carrier sets these two. `pull` asks it for more, and `stop` makes it let go.

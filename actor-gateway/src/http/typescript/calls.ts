@@ -1,6 +1,6 @@
 import { take, takeText, withdraw, type $attempt, type $head, type $request } from "./attempt.js";
 import { GatewayError, failure, noAnswer, parse, print, type $clock, type CallOptions, type StringMap } from "./base.js";
-import { begin, renew, setOnline, usesCookies, wasQueued, type $connection } from "./connection.js";
+import { begin, renew, setOnline, usesCookies, type $connection } from "./connection.js";
 import { turnFrom } from "./fetching.js";
 
 type MethodKind = "call" | "once" | "read" | "stream" | "follow";
@@ -118,7 +118,7 @@ const learnUser: (client: ClientState, user: string, logins: number, since: numb
 const asFailure: (client: ClientState, attempt: $attempt | undefined, thrown: unknown) => GatewayError = ({ connection }, attempt, thrown) => {
   // A proxy may have cut the answer short.
   const error = thrown instanceof GatewayError ? thrown : noAnswer(thrown);
-  if (attempt && (attempt.isWithdrawn || wasQueued(connection, attempt))) return error;
+  if (attempt?.isWithdrawn || attempt?.mayBeQueued) return error;
   if (isTransient(error) && ["no-answer", "not-a-gateway"].includes(error.code ?? "")) setOnline(connection, false);
   return error;
 };

@@ -339,13 +339,6 @@ const wasStuck: (connection: $connection, due: $due) => boolean = (connection, d
 const isStuck: (connection: $connection, due: $due) => boolean = ({ attempts }, due) =>
   Array.from(attempts.keys()).some(({ stage, carrier, since }) => stage === "sent" && carrier === "fetch" && due(since + STUCK_MS));
 
-// Returns `true` if a request was overdue while other answers hold all connections. Its failure then shows no outage. In an
-// outage, those answers fail too.
-const wasQueued: (connection: $connection, attempt: $attempt) => boolean = ({ attempts, clock }, { since }) => {
-  const holders = Array.from(attempts.keys()).filter(({ stage, carrier }) => stage === "answered" && carrier === "fetch");
-  return holders.length === CONNECTIONS_MAX && since + SILENCE_MS <= clock.now();
-};
-
 // Begins to use a socket that has opened.
 const adopt: (connection: $connection, socket: $socket) => $phase = (connection, socket) => {
   Object.assign(connection, { failures: 0, timeouts: 0, at: socket.at });
@@ -407,4 +400,4 @@ const forget: (connection: $connection, socket: $socket) => void = (connection, 
   }
 };
 
-export { begin, newConnection, renew, setOnline, usesCookies, wasQueued, type $connection };
+export { begin, newConnection, renew, setOnline, usesCookies, type $connection };

@@ -33,7 +33,11 @@ const sendByFetch: (route: $route, attempt: $attempt) => void = (route, attempt)
     cancelTimer();
     cancelTimer = clock.after(time, run);
   };
-  const giveUp = () => put(attempt, noAnswer("the connection is silent"));
+  const giveUp = () => {
+    const isAnyAnswered = Array.from(route.attempts.keys()).some(({ stage, carrier }) => stage === "answered" && carrier === "fetch");
+    attempt.mayBeQueued = attempt.stage === "sent" && isAnyAnswered;
+    put(attempt, noAnswer("the connection is silent"));
+  };
   const stop = () => {
     cancelTimer();
     copies.splice(0).forEach((copy) => copy.abort());

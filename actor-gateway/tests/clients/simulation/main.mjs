@@ -366,19 +366,21 @@ const withSocket = {
     same(page.online.length, reports);
   },
 
-  async subscriptions_that_hold_all_connections_are_no_outage(world, page) {
-    const watched = page.watch(8);
+  async subscriptions_that_hold_all_connections_are_no_outage(world) {
     // A request that waits for a connection is given up after 35 s.
-    for (const time of [37_000, 45_000, 80_000]) {
-      await world.run(1000);
+    for (const [inOtherTab, time] of [[0, 37_000], [0, 80_000], [1, 45_000], [4, 45_000]]) {
+      const stop = new AbortController();
+      setMaxListeners(0, stop.signal);
       world.handshakes = "refuse";
-      world.cut();
-      await world.run(1000);
-      const reports = page.online.length;
+      new Page(world).watch(inOtherTab, { signal: stop.signal });
+      const page = new Page(world);
+      const watched = page.watch(8 - inOtherTab, { signal: stop.signal });
       await world.run(time);
       world.handshakes = "work";
       await page.recovers(watched);
-      same(page.online.length, reports);
+      same(page.online, [true]);
+      stop.abort();
+      await world.run(80_000);
     }
   },
 
