@@ -172,6 +172,46 @@ async fn a_shutdown_runs_the_hook_of_an_actor_that_a_hook_has_spawned_and_kept()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_shutdown_waits_for_an_actor_that_a_hook_has_spawned_and_stopped() {
+    type Spawn = fn(&Context<Writer>, Writer) -> ActorRef<Writer>;
+    let spawns: [(&str, Spawn); 4] = [
+        ("plain", |ctx, writer| ctx.system().spawn(writer)),
+        ("child", |ctx, writer| ctx.spawn(writer)),
+        ("cloned", |ctx, writer| ctx.system().spawn_cloned(writer)),
+        ("pool", |ctx, writer| ctx.system().spawn_pool(1, move || writer.clone())),
+    ];
+    for (kind, spawn) in spawns {
+        for stop in [ActorRef::stop, ActorRef::stop_after_queue] {
+            let (node, disk) = start().await;
+            let late = disk.writer(kind);
+            let at_stop: AtStop = Arc::new(move |ctx| {
+                let late = spawn(ctx, late.clone());
+                Box::pin(async move {
+                    late.write().await.unwrap();
+                    drop(stop(&late));
+                })
+            });
+            let _first = node.spawn(Writer { at_stop: Some(at_stop), ..disk.writer("first") });
+            node.shutdown().await;
+            assert_eq!(disk.flushed(), ["first", kind]);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_waits_only_once_for_an_actor_that_does_not_stop() {
+    let mut limits = Limits::default();
+    limits.drain_time_max = Duration::ZERO;
+    let node = Node::builder().limits(limits).start().await.unwrap();
+    let stuck = node.spawn(Disk::default().writer("stuck"));
+    stuck.take(3600 * SECOND).send().unwrap();
+    sleep(FLUSH).await;
+    let began = now();
+    node.shutdown().await;
+    assert_eq!((now() - began).as_secs(), 10);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_hook_without_an_end_delays_a_shutdown_only_by_its_own_time() {
     let (node, disk) = start().await;
     drop(node.spawn(Writer { at_stop: Some(Arc::new(|_| Box::pin(pending()))), ..disk.writer("hangs") }));

@@ -1,6 +1,8 @@
 //! Ends all actors of a system in order.
 
-use std::{future::poll_fn, pin::pin, sync::atomic::Ordering::Relaxed, task::Poll, time::Duration};
+use std::{
+    collections::HashSet, future::poll_fn, pin::pin, sync::atomic::Ordering::Relaxed, task::Poll, time::Duration,
+};
 
 use actor_wire::{Instant, after, later, now};
 use tokio::sync::oneshot;
@@ -250,16 +252,15 @@ impl<S: ActorSystem> Shutdown<S> {
         let hook_time = Self::hook_time(settings);
         // All rounds together get the time of the parents' hooks, and that of their children's.
         let hooks_end = later(deadline.max(now()), hook_time.saturating_mul(2));
+        let mut awaited = HashSet::new();
         for round in 0..END_DEPTH_MAX {
             let hooks = async {
                 let (mut running, has_waited) = running_actors(steps).await;
-                let mut ends = Vec::new();
-                if round == 0 {
-                    ends = steps.beside_first_hooks();
-                } else {
-                    // An actor that is stopping already was waited for in an earlier round.
-                    running.retain(|actor| !actor.is_stopping());
-                }
+                // An actor that has outlasted its round gets no second one. A new actor may be stopping already, too.
+                running.retain(|actor| !(actor.is_stopping() && awaited.contains(&actor.0.id)));
+                let with_hooks = running.iter().filter(|actor| actor.has_on_stop());
+                awaited.extend(with_hooks.map(|actor| actor.0.id.clone()));
+                let ends = if round == 0 { steps.beside_first_hooks() } else { Vec::new() };
                 let has_stopped = stop_with_hooks(steps, running, ends, deadline, settings).await;
                 // Those of actors without references are left.
                 let has_long_hooks = await_long_hooks(settings).await;
