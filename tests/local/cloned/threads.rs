@@ -286,6 +286,45 @@ fn calls_that_block_all_begin_beside_many_servers_that_compute() {
 }
 
 #[test]
+fn a_thread_that_starts_late_does_not_cost_the_last_worker() {
+    for (workers, is_pool, quick_calls) in [(1, false, 0), (1, false, 150), (1, true, 0), (2, false, 0), (3, true, 0)] {
+        let workshop = Workshop::default();
+        let floor = workshop.0.clone();
+        let started = AtomicUsize::new(0);
+        let mut builder = Builder::new_multi_thread();
+        builder.on_thread_start(move || {
+            // No added thread starts before a call has given up waiting for it.
+            let is_added = started.fetch_add(1, SeqCst) >= workers;
+            while is_added && floor.inside.load(SeqCst) < workers && floor.door.get().is_none() {
+                thread::sleep(50 * MS);
+            }
+        });
+        let runtime = builder.worker_threads(workers).enable_all().build().unwrap();
+        let (answer, answered) = mpsc::channel();
+        let original = workshop.clone();
+        runtime.spawn(async move {
+            let node = node().await;
+            let workshop = original.clone();
+            let server =
+                if is_pool { node.spawn_pool(20, move || original.clone()) } else { node.spawn_cloned(original) };
+            for number in 0..quick_calls {
+                assert_eq!(server.echo(number).await, Ok(number));
+            }
+            for _ in 0..10 {
+                server.block().send().unwrap();
+            }
+            workshop.until_inside(10).await;
+            answer.send(server.echo(7).await).unwrap();
+        });
+        // A runtime without a free worker would not notice a timeout.
+        let echoed = answered.recv_timeout(LONG);
+        workshop.0.door.set(()).unwrap();
+        runtime.shutdown_background();
+        assert_eq!(echoed, Ok(Ok(7)), "{workers} {is_pool} {quick_calls}");
+    }
+}
+
+#[test]
 fn calls_that_block_briefly_get_more_threads() {
     for workers in [1, 2] {
         run(workers, 512, async {

@@ -38,6 +38,9 @@ const EVIDENCE_MIN: u32 = 10;
 const SAMPLES: usize = 6;
 /// How long work waits for a thread that does not start, or for one of `ADDED_MAX` threads that all block.
 const PATIENCE: Duration = Duration::from_millis(100);
+/// How often the last worker is offered to other threads while a requested one has not started. Each offer takes memory
+/// in tokio's queue until a thread is free, which may never happen. Quick polls must not reach this while one is only late.
+const OFFERS_MAX: usize = 100_000;
 
 pub(super) struct AddedThreads {
     threads: Vec<AddedThread>,
@@ -45,6 +48,8 @@ pub(super) struct AddedThreads {
     idle: Vec<Thread>,
     /// Set from the request for a thread until its start. Only one is requested at a time, however slowly it starts.
     requested_at: Option<Instant>,
+    /// How often the last worker was offered since that request.
+    offers: usize,
     /// How many threads may work at present.
     allowed: usize,
     allowed_with_reserve: usize,
@@ -89,6 +94,7 @@ impl AddedThreads {
             threads: Vec::new(),
             idle: Vec::new(),
             requested_at: None,
+            offers: 0,
             allowed,
             allowed_with_reserve: allowed,
             allowed_min: allowed,
@@ -105,6 +111,7 @@ impl AddedThreads {
             return None;
         }
         self.requested_at = Some(Instant::now());
+        self.offers = 0;
         Some(Helper::New)
     }
 
@@ -115,6 +122,15 @@ impl AddedThreads {
             Some(requested_at) => requested_at.elapsed() > PATIENCE,
             None => self.working() == ADDED_MAX && self.threads.iter().all(|thread| thread.poll_time() > PATIENCE),
         }
+    }
+
+    /// Counts one offer of the last worker. Returns `false` if no thread is requested, or after `OFFERS_MAX` offers.
+    pub(super) fn count_offer(&mut self) -> bool {
+        if self.requested_at.is_none() || self.offers == OFFERS_MAX {
+            return false;
+        }
+        self.offers += 1;
+        true
     }
 
     pub(super) fn allowed(&self) -> usize {
@@ -240,6 +256,17 @@ mod tests {
     fn threads_that_block_are_replaced_even_beside_ones_that_compute() {
         assert_eq!(allowed_after(&[&[(6, 1); 10]]), COMPUTING_MAX + 2);
         assert_eq!(allowed_after(&[&[(6, 6); 10], &[(100, 100)]]), ADDED_MAX);
+    }
+
+    #[test]
+    fn each_request_for_a_thread_allows_a_limited_number_of_offers() {
+        let mut threads = AddedThreads::new(2);
+        for _ in 0..2 {
+            assert!(!threads.count_offer());
+            threads.find_helper();
+            assert_eq!((0..2 * OFFERS_MAX).filter(|_| threads.count_offer()).count(), OFFERS_MAX);
+            threads.add(AddedThread::current());
+        }
     }
 
     #[test]

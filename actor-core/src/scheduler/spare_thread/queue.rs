@@ -42,7 +42,7 @@ pub(crate) struct SpareThread {
 /// Invariant: while `queue` or `held` has an entry, a task looks at them.
 struct QueueState {
     workers: usize,
-    /// The workers that poll the work of pools.
+    /// The workers that poll the work of pools, including those that another thread has replaced meanwhile.
     taken: usize,
     queue: Lines<LentWork>,
     /// `true` if a worker is likely to be free in a moment.
@@ -68,6 +68,22 @@ impl Polled {
             Ok(Poll::Pending) => Self::Pending(work),
             Ok(Poll::Ready(())) | Err(_) => Self::Ended,
         }
+    }
+
+    /// Polls `work` on this thread, and lets another one take over as the worker.
+    ///
+    /// tokio does not tell whether it has no thread to add, or whether one is only late. Without a thread, the work still
+    /// runs. With a late one, the runtime gets its worker back, even if the work blocks.
+    #[cold]
+    fn offering_worker(work: BoxFuture<'static, ()>, cx: &mut Context<'_>) -> Self {
+        if let Ok(runtime) = Handle::try_current()
+            && runtime::workers_of(&runtime) > 0
+            && is_worker()
+        {
+            // Within `block_on`, the work has a budget, as it has on its task.
+            return tokio::task::block_in_place(|| runtime.block_on(async { Self::of(work, cx) }));
+        }
+        Self::of(work, cx)
     }
 }
 
@@ -125,11 +141,12 @@ impl SpareThread {
             }
             return Polled::Lent(lender);
         }
+        let offers_worker = state.is_last_worker() && state.added.count_offer();
         state.taken += 1;
         drop(state);
         let held = HeldWakes::always();
         let began = Instant::now();
-        let polled = Polled::of(work, cx);
+        let polled = if offers_worker { Polled::offering_worker(work, cx) } else { Polled::of(work, cx) };
         self.free_worker(held, began.elapsed());
         polled
     }
