@@ -17,8 +17,9 @@ use super::{
 /// written and read back.
 #[allow(clippy::disallowed_methods, reason = "the crate is the reference")]
 fn check<T: Serialize + DeserializeOwned + PartialEq + Debug + 'static>(data: &[u8]) {
+    let limits = DecodeLimits::default();
     let mut input = Bytes::copy_from_slice(data);
-    let Ok(value) = decode_front::<T>(&mut input, &DecodeLimits::default()) else {
+    let Ok(value) = decode_front::<T>(&mut input, &limits) else {
         return;
     };
     let written = encode(&value);
@@ -26,7 +27,8 @@ fn check<T: Serialize + DeserializeOwned + PartialEq + Debug + 'static>(data: &[
     // Compared as bytes, because a float that is not a number does not equal itself.
     assert_eq!(written, encode(&theirs));
     assert_eq!(input, rest);
-    assert_eq!(encode(&decode::<T>(written.clone()).unwrap()), written);
+    let read_back = decode_front::<T>(&mut written.clone(), &limits).unwrap();
+    assert_eq!(encode(&read_back), written);
 }
 
 fn check_all(data: &[u8]) {
@@ -42,6 +44,15 @@ fn check_all(data: &[u8]) {
     check::<Bytes>(data);
     check::<Vec<u8>>(data);
     check::<(u128, i64, u16, bool)>(data);
+}
+
+/// Random bytes rarely hold a value that only the default limits accept.
+#[test]
+fn a_large_value_in_a_few_bytes_is_read_back() {
+    let data = encode(&BTreeMap::from([((), vec![(); 81_920])]));
+    let value: BTreeMap<(), Vec<()>> = decode_front(&mut data.clone(), &DecodeLimits::default()).unwrap();
+    assert_eq!(value[&()].len(), 81_920);
+    check_all(&data);
 }
 
 proptest! {
