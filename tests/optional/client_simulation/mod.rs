@@ -79,6 +79,11 @@ fn a_long_dial_for_a_crashed_server_behind_a_load_balancer_ends() {
     check_with([1_599_188_761], settings::draw, rules::check);
 }
 
+#[test]
+fn a_long_dial_for_a_crashed_server_of_a_host_with_a_silent_address_ends() {
+    check_with([1_530_417_543], settings::draw, rules::check);
+}
+
 fn check(seeds: impl IntoIterator<Item = u64>) {
     check_with(seeds, |_| Default::default(), rules::check);
 }

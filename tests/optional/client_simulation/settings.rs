@@ -157,12 +157,15 @@ pub(super) fn dial_factor(limits: &Limits) -> usize {
 
 /// Returns how much longer than with the default limits one dial may take. That is zero unless `dial_time_max` is raised.
 pub(super) fn extra_dial_time(plan: &Plan, limits: &Limits) -> Duration {
-    if plan.way != Way::Balancer {
-        return Duration::ZERO;
-    }
-    // A dial seeks its node behind a load balancer with up to 64 connections, one after the other.
+    let dial_time_max = limits.effective().dial_time_max;
     let round_trip = 2 * plan.latencies[0].max(plan.latencies[1]);
-    let dial_time = limits.effective().dial_time_max.min(64 * round_trip);
+    let dial_time = match plan.way {
+        // A dial seeks its node behind a load balancer with up to 64 connections, one after the other.
+        Way::Balancer => dial_time_max.min(64 * round_trip),
+        // A crashed node may be at the silent IP address. Only after that wait is the address dialed that it has announced.
+        Way::HostWithSilent => dial_time_max,
+        _ => Duration::ZERO,
+    };
     dial_time.saturating_sub(Limits::default().dial_time_max)
 }
 
