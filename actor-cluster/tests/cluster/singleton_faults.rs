@@ -72,6 +72,32 @@ async fn the_first_start_and_the_moves_of_a_singleton_are_no_problem() {
     }
 }
 
+#[test]
+fn a_rolling_restart_that_waits_until_each_new_node_votes_logs_no_warning() {
+    in_own_process(|| {
+        alone_in_virtual_time(async {
+            let log = CapturedLog::start();
+            let network = Network::seeded(1);
+            let offer = |node: Node| (Registry::of(&node).unwrap().singleton("scheduler", 3, || Scheduler), node);
+            let first: [Node; 3] = network.cluster(|builder| builder).await;
+            let mut members = Vec::from(first.map(offer));
+            sleep(SECOND * 10).await;
+            for _ in 0..3 {
+                let contact = members[2].1.address().clone();
+                members.push(offer(network.node_with(|builder| builder.join([contact])).await));
+                sleep(SECOND * 6).await;
+                let (_offer, old) = members.remove(0);
+                old.shutdown().await;
+            }
+            // Longer than a singleton may lack a host without a warning.
+            sleep(SECOND * 11).await;
+            let hosts = members.iter().filter(|(_, node)| node.actor_count() == 1);
+            assert_eq!(hosts.count(), 1);
+            assert_eq!([log.lines(&["WARN"]), log.lines(&["ERROR"])].concat(), [""; 0]);
+        });
+    });
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_withdrawn_offer_of_a_singleton_is_no_longer_a_problem() {
     let [node] = Network::seeded(1).cluster(|builder| builder).await;

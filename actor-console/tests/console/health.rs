@@ -276,14 +276,9 @@ fn a_rolling_restart_logs_no_warning() {
         let store = Switched::default();
         let start = async |name: String, contact: Option<&Node>| {
             let node = member(&name, &store, contact).await;
-            let registry = Registry::of(&node).unwrap();
-            (
-                node,
-                [
-                    registry.singleton("one", 3, Order::default),
-                    registry.singleton_in(store.clone(), "two", Order::default),
-                ],
-            )
+            // The times of an election depend on the machine's speed, so elected singletons are tested in virtual time.
+            let offer = Registry::of(&node).unwrap().singleton_in(store.clone(), "stored", Order::default);
+            (node, offer)
         };
         let mut nodes = vec![start("old-0".into(), None).await];
         for number in 1..3 {
@@ -295,7 +290,7 @@ fn a_rolling_restart_logs_no_warning() {
         for number in 0..3 {
             nodes.push(start(format!("new-{number}"), Some(&nodes[2].0)).await);
             until(|| nodes.iter().all(|(node, _)| node.cluster().view().alive() == 4)).await;
-            let (old, _offers) = nodes.remove(0);
+            let (old, _offer) = nodes.remove(0);
             let load = async {
                 for key in 0..120 {
                     nodes[2].0.entity::<Order>((key % 12).to_string()).add("tea".into()).exactly_once().await.unwrap();
