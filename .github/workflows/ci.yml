@@ -1,3 +1,4 @@
+# What each change has to pass: the gate, `.ci/run`, in parallel jobs, and also the oldest Rust, the features and other systems.
 name: CI
 
 on:
@@ -13,30 +14,88 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  checks:
-    # The same command that contributors run.
+  format:
     runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4
+      - run: cargo fmt --all --check
+
+  clippy: # like the steps lints
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+      - run: cargo clippy --locked --workspace --all-targets --all-features -- -D warnings
+      # `--all-targets` leaves these out.
+      - run: cargo clippy --locked --workspace --test etcd --test postgres --all-features -- -D warnings
+
+  test: # like the steps core suites tests
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-      - run: rustup toolchain install stable --profile minimal --component clippy,rustfmt && rustup default stable
-      - uses: mamba-org/setup-micromamba@v2 # without it, the gate compiles its tools
-      # As root, which installs what the gate needs.
-      - run: git config --global --add safe.directory "$PWD" && sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
+      - uses: ./.github/actions/setup
+      - run: cargo test --locked --no-fail-fast
+      - run: cargo test --locked --no-fail-fast --workspace
 
-  other-systems:
-    strategy:
-      matrix:
-        os: [macos-latest, windows-latest]
-    runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+  docs: # like the steps docs
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    env:
+      RUSTDOCFLAGS: -D warnings
     steps:
       - uses: actions/checkout@v4
-      - run: cargo test --no-fail-fast
-      - run: cargo test --workspace --no-fail-fast
+      - uses: ./.github/actions/setup
+      - run: cargo doc --locked --workspace --all-features --no-deps
+
+  oldest-rust:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+      - run: rustup toolchain install 1.88 --profile minimal
+      - run: cargo +1.88 check --locked --package distributed-actor --examples --all-features --features actor-testkit/stores
+
+  features:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+      - uses: taiki-e/install-action@cargo-hack
+      - run: cargo hack check --locked --each-feature --package distributed-actor
+      - run: cargo clippy --locked --package released-api --no-default-features -- -D warnings
 
   dependencies:
     runs-on: ubuntu-latest
+    timeout-minutes: 10
     steps:
       - uses: actions/checkout@v4
       - uses: EmbarkStudios/cargo-deny-action@v2
+
+  scripted:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - steps: locks format scripts layers licences manual
+          - steps: loom
+          - steps: optimized speed
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+        with:
+          key: ${{ matrix.steps }}
+      - uses: mamba-org/setup-micromamba@v2 # without it, the step `tools` compiles its programs
+      - run: sudo apt-get update && sudo apt-get install --yes valgrind
+      - run: .ci/run tools
+      - run: .ci/run ${{ matrix.steps }}
