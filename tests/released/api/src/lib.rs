@@ -22,6 +22,10 @@ mod by_hand_v0_1_5 {
     include!("by_hand/v0_1_5.in");
 }
 
+mod by_hand_v0_1_6 {
+    include!("by_hand/v0_1_6.in");
+}
+
 mod v0_1_0_actor_cluster {
     include!("v0_1_0/actor_cluster.in");
 }
@@ -252,4 +256,24 @@ mod v0_1_5_distributed_actor {
 
 mod v0_1_5_transport_websocket {
     include!("v0_1_5/transport_websocket.in");
+}
+
+mod v0_1_6_actor_core {
+    include!("v0_1_6/actor_core.in");
+}
+
+mod v0_1_6_actor_supervision {
+    include!("v0_1_6/actor_supervision.in");
+}
+
+mod v0_1_6_actor_transport {
+    include!("v0_1_6/actor_transport.in");
+}
+
+mod v0_1_6_actor_wire {
+    include!("v0_1_6/actor_wire.in");
+}
+
+mod v0_1_6_distributed_actor {
+    include!("v0_1_6/distributed_actor.in");
 }
