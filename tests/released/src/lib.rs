@@ -13,6 +13,10 @@ pub mod guests;
 pub mod handover;
 #[cfg(feature = "0.1.2")]
 pub mod ledgers;
+#[cfg(feature = "0.1.6")]
+pub mod lobby;
+#[cfg(feature = "0.1.6")]
+pub mod market;
 pub mod placement;
 #[cfg(feature = "0.1.3")]
 pub mod results;

@@ -10,6 +10,8 @@ use released::services;
 use released::{cluster, placement, shop, store, stored, wire};
 #[cfg(feature = "0.1.4")]
 use released::{guests, handover};
+#[cfg(feature = "0.1.6")]
+use released::{lobby, market};
 #[cfg(feature = "0.1.5")]
 use released::{users, workshop};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
@@ -135,6 +137,26 @@ async fn main() -> Result<(), Box<dyn Error>> {
         }
         #[cfg(feature = "0.1.5")]
         ["visit-workshop", address] => workshop::visit(address).await,
+        #[cfg(feature = "0.1.6")]
+        ["write-market", store] => {
+            let address = store.to_owned();
+            tokio::task::spawn_blocking(move || market::stored::write_ahead(&address)).await?;
+            market::stored::write(store::open(store).await).await;
+        }
+        #[cfg(feature = "0.1.6")]
+        ["serve-market", name] => {
+            let node = market::serve(name).await;
+            serve_until_input_ends(&node, node.address().as_str()).await?;
+        }
+        #[cfg(feature = "0.1.6")]
+        ["visit-market", first, second] => market::visitor::visit([first, second]).await,
+        #[cfg(feature = "0.1.6")]
+        ["serve-lobby"] => {
+            let (node, address) = lobby::serve().await;
+            serve_until_input_ends(&node, &address).await?;
+        }
+        #[cfg(feature = "0.1.6")]
+        ["visit-lobby", address] => lobby::visit(address).await,
         ["placement"] => print!("{}", placement::table().await),
         _ => return Err(format!("unknown role {arguments:?}").into()),
     }

@@ -4,6 +4,8 @@
 
 mod gateway;
 mod guests;
+mod lobby;
+mod market;
 mod own_store;
 mod own_transport;
 mod program;

@@ -33,6 +33,10 @@ impl Release {
         Self::all().filter(|release| release.has_users())
     }
 
+    pub(crate) fn with_market() -> impl Iterator<Item = Self> {
+        Self::all().filter(|release| release.has_market())
+    }
+
     pub(crate) fn version(self) -> &'static str {
         self.0
     }
@@ -60,6 +64,11 @@ impl Release {
     /// Returns `true` if the program of this release has the modules `users` and `workshop`.
     pub(crate) fn has_users(self) -> bool {
         self.has_guests() && self.0 != "0.1.4"
+    }
+
+    /// Returns `true` if the program of this release has the modules `market` and `lobby`.
+    pub(crate) fn has_market(self) -> bool {
+        self.has_users() && self.0 != "0.1.5"
     }
 
     /// Returns this release and today's build, in both orders.

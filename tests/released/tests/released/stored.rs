@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, fs, io::Write as _, path::Path};
 
 use distributed_actor::FileStore;
-use released::{guests, ledgers, results, rooms, store, stored, users};
+use released::{guests, ledgers, market, results, rooms, store, stored, users};
 use serde_json::{Value, json};
 use tokio::process::Command;
 
@@ -125,6 +125,9 @@ async fn write(release: Release, address: &str) {
     if release.has_users() {
         Build::Released(release).start(&["write-users", address]).finish().await;
     }
+    if release.has_market() {
+        Build::Released(release).start(&["write-market", address]).finish().await;
+    }
 }
 
 async fn read(release: Release, address: &str) {
@@ -143,7 +146,10 @@ async fn read(release: Release, address: &str) {
         guests::stored::read(store.clone()).await;
     }
     if release.has_users() {
-        users::stored::read(store).await;
+        users::stored::read(store.clone()).await;
+    }
+    if release.has_market() {
+        market::stored::read(store).await;
     }
 }
 
