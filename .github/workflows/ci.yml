@@ -43,6 +43,8 @@ jobs:
       - uses: ./.github/actions/setup
       - run: cargo test --locked --no-fail-fast
       - run: cargo test --locked --no-fail-fast --workspace
+        env:
+          CARGO_PROFILE_TEST_INHERITS: simulation
 
   docs: # like the steps docs
     runs-on: ubuntu-latest

@@ -18,6 +18,7 @@ jobs:
         include:
           - steps: workspace seeds benches
           - steps: features pages
+          - steps: unoptimized
           - steps: alone
           - steps: package oldest
           - steps: scale
