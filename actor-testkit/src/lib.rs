@@ -62,8 +62,11 @@ pub use self::{
     seeds::seeds,
 };
 
-/// Used by the expansion of [`count_heap!`]. Not for direct use.
+/// Used by the expansion of [`count_heap!`], and by the tests of this workspace. Not for direct use.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::heap::{COUNTING_ALLOCATOR, CountingAllocator};
+    pub use crate::{
+        heap::{COUNTING_ALLOCATOR, CountingAllocator},
+        patience::Patience,
+    };
 }

@@ -21,8 +21,10 @@ const TICK: Duration = Duration::from_millis(10);
 const GRACE: Duration = Duration::from_millis(100);
 
 /// How long the steps of a test may wait while none of them makes progress.
+///
+/// On the real clock, it only tells a test that hangs from one that is slow. It proves no bound on a time.
 #[derive(Clone)]
-pub(crate) struct Patience {
+pub struct Patience {
     time: Duration,
     grace: Duration,
     /// Rises whenever any step of the test makes progress, which starts the time of all waiting steps again.
@@ -39,7 +41,9 @@ pub(crate) enum Stuck {
 }
 
 impl Patience {
-    pub(crate) fn new(time: Duration) -> Self {
+    /// Creates the patience for waits of this length. They take longer on a busy machine.
+    #[must_use]
+    pub fn new(time: Duration) -> Self {
         Self { time, grace: GRACE, progress: Arc::default() }
     }
 
@@ -107,7 +111,7 @@ impl Patience {
     }
 
     /// Returns the output of `work`, or `None` if the time is over first, whatever makes progress meanwhile.
-    pub(crate) async fn limit<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+    pub async fn limit<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         let mut work = pin!(work);
         let mut time = pin!(async {
             for _ in 0..self.time.as_millis() / TICK.as_millis() {

@@ -8,12 +8,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_testkit::LogLines;
+use actor_testkit::{__private::Patience, LogLines};
 use distributed_actor::{ActorRef, Limits, Node, SystemError};
 use tokio::net::TcpStream;
 
 use crate::isolated::isolated;
-use crate::support::Worker;
+use crate::support::{LONG, Worker};
 
 /// Set in the process that runs out of descriptors.
 const STARVED: &str = "TEST_STARVED";
@@ -86,10 +86,10 @@ impl Starved {
 }
 
 /// Accepting pauses instead of spinning, and connected peers do not notice. Once there are descriptors again, new peers
-/// get in within a second.
+/// get in. `transports/listeners.rs` checks in virtual time how soon.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
-fn a_process_out_of_descriptors_does_not_spin_and_recovers_within_a_second() {
+fn a_process_out_of_descriptors_does_not_spin_and_recovers() {
     isolated(async {
         let mut process = Command::new("sh")
             .args(["-c", &format!("ulimit -n {DESCRIPTORS}; exec \"$0\" \"$@\"")])
@@ -118,7 +118,7 @@ fn a_process_out_of_descriptors_does_not_spin_and_recovers_within_a_second() {
         let before = starved.processor_time();
         let started = Instant::now();
         while started.elapsed() < Duration::from_secs(2) {
-            assert_eq!(remote.halve(8).timeout(Duration::from_secs(2)).await.unwrap(), 4);
+            assert_eq!(remote.halve(8).timeout(LONG).await.unwrap(), 4);
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
         let share = (starved.processor_time() - before).as_secs_f64() / started.elapsed().as_secs_f64();
@@ -126,19 +126,19 @@ fn a_process_out_of_descriptors_does_not_spin_and_recovers_within_a_second() {
 
         drop(held);
         starved.go_on();
-        let freed = Instant::now();
         let late = Node::builder().start().await.unwrap();
-        let found: ActorRef<Worker> = loop {
-            match late.lookup(&*address, "worker").await {
-                // The closed connections are accepted first, and count against this address until they are read.
-                // While descriptors are short, the node drops a connection that it refuses, without giving the reason.
-                Err(SystemError::Connect { .. }) if freed.elapsed() < Duration::from_secs(1) => {}
-                found => break found.unwrap(),
+        let gets_in = async {
+            loop {
+                match late.lookup(&*address, "worker").await {
+                    // The closed connections are accepted first, and count against this address until they are read.
+                    // While descriptors are short, the node drops a connection that it refuses, without giving the reason.
+                    Err(SystemError::Connect { .. }) => tokio::task::yield_now().await,
+                    found => break found.unwrap(),
+                }
             }
         };
+        let found: ActorRef<Worker> = Patience::new(LONG).limit(gets_in).await.expect("a new peer gets in");
         assert_eq!(found.halve(4).await.unwrap(), 2);
-        let took = freed.elapsed();
-        assert!(took < Duration::from_secs(1), "{took:?}");
         assert_eq!(remote.halve(2).await.unwrap(), 1);
         drop(starved.0.stdin.take());
         let logged: usize = said("lines ").parse().unwrap();

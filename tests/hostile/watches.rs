@@ -2,7 +2,7 @@
 
 use std::{thread::JoinHandle, time::Duration};
 
-use actor_testkit::{Heap, RawPeer};
+use actor_testkit::{__private::Patience, Heap, RawPeer};
 use actor_transport::protocol::{Frame, HelloConfig, Request};
 use distributed_actor::{
     ActorId, Codec, EncodeBuffer, Limits, LinkSignal, MethodInfo, Node, NodeId, Postcard, TcpTransport,
@@ -13,6 +13,8 @@ use crate::isolated::isolated;
 use crate::{scene::Victim, support};
 
 const LINK: &str = "distributed_actor::Node::link";
+/// The node still has to read the megabytes that the sockets hold, which takes long on a busy machine.
+const HUNG_AFTER: Duration = Duration::from_secs(300);
 
 /// Runs an attack on an actor from four connections, and checks that the node takes at most that many bytes.
 async fn attack(bytes_max: usize, run: impl AsyncFn(&mut RawPeer, ActorId, NodeId) + Clone + Send + 'static) {
@@ -44,7 +46,12 @@ async fn attack(bytes_max: usize, run: impl AsyncFn(&mut RawPeer, ActorId, NodeI
         peer.join().expect("the node has closed the connection");
     }
     assert!(most < bytes_max, "{most} bytes");
-    support::until(|| support::sessions(&server) == 0).await;
+    let sessions_end = async {
+        while support::sessions(&server) > 0 {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    Patience::new(HUNG_AFTER).limit(sessions_end).await.expect("the sessions end");
     // The victim may have ended: the last word of a peer that is lost can be a link.
     assert_eq!(server.spawn(Victim).number(7).await.unwrap(), 8);
 }

@@ -4,6 +4,7 @@
 
 mod connections;
 mod guide;
+mod listeners;
 mod planted;
 mod tcp;
 mod wakes;

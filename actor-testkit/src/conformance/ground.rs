@@ -175,12 +175,13 @@ pub(super) async fn watch(remote: &ActorRef<Worker>) -> BoxFuture<'static, Termi
 
 /// Waits until `done` returns `true`.
 pub(super) async fn until(mut done: impl FnMut() -> bool) {
-    let waited = timeout(PATIENCE, async {
+    let patience = Patience::new(PATIENCE);
+    let waited = patience.limit(async {
         while !done() {
             sleep(Duration::from_millis(1)).await;
         }
     });
-    assert!(waited.await.is_ok(), "it did not come to pass");
+    assert!(waited.await.is_some(), "it did not come to pass");
 }
 
 /// Returns the number of sessions of a node.

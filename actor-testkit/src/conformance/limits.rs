@@ -112,10 +112,11 @@ pub async fn calls_beyond_the_queue_limit_fail_as_overloaded(ground: &Ground) {
 
 /// A peer that reads slowly takes no more of the sender's memory than agreed.
 pub async fn a_slow_reader_delays_only_its_own_callers(ground: &Ground) {
-    // On a busy machine, this can take longer than a peer may normally be silent.
+    // On a busy machine, 48 MiB take long. No limit may end them before the test counts as hanging.
+    const OUT_OF_REACH: Duration = Duration::from_secs(600);
     let patient = |limits: &mut Limits| {
-        limits.silence_max = TIME;
-        limits.write_stall_max = TIME;
+        limits.silence_max = OUT_OF_REACH;
+        limits.write_stall_max = OUT_OF_REACH;
     };
     let (server, faults) = ground.plan("server").limits(patient).start().await;
     let client = ground.plan("client").limits(patient).start().await.0;
@@ -130,7 +131,7 @@ pub async fn a_slow_reader_delays_only_its_own_callers(ground: &Ground) {
         let remote = remote.clone();
         let load = load.clone();
         // A cast completes when the peer has room for it.
-        casts.spawn(async move { remote.mark(number, load).timeout(TIME).cast().await });
+        casts.spawn(async move { remote.mark(number, load).timeout(OUT_OF_REACH).cast().await });
     }
     let held =
         || client.peers().iter().filter_map(|peer| peer.session).map(|session| session.waiting_bytes).sum::<u64>();
@@ -144,7 +145,7 @@ pub async fn a_slow_reader_delays_only_its_own_callers(ground: &Ground) {
     for sent in casts.join_all().await {
         assert!(sent.is_ok(), "all are sent when there is room: {sent:?}");
     }
-    assert_eq!(remote.seen().timeout(TIME).await.unwrap().len(), 48);
+    assert_eq!(remote.seen().timeout(OUT_OF_REACH).await.unwrap().len(), 48);
 }
 
 pub async fn connections_beyond_the_limit_are_refused_and_those_that_stand_go_on(ground: &Ground) {
