@@ -1,7 +1,12 @@
 //! A client logs out, or changes to another user.
 
-use distributed_actor::{ActorRef, Node, Outcome};
-use tokio::time::{Instant, sleep};
+use std::{future::pending, io};
+
+use distributed_actor::{ActorRef, CallError, Dial, Node, Outcome, SystemError};
+use tokio::{
+    io::DuplexStream,
+    time::{Instant, sleep},
+};
 
 use super::site::{Account, Desk, MS, Screen, Site, URLS, is_unauthorized, user_at};
 use crate::support::outcome;
@@ -275,4 +280,94 @@ async fn a_service_that_never_connects_leaves_earlier_requests_alone() {
     drop(BY_DIAL(&site, &client, "ben"));
     sleep(1000 * MS).await;
     assert_eq!(site.take_runs(), [("anna".into(), "anna".into())]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_refusal_a_message_that_waits_through_an_outage_does_not_run_as_the_next_user() {
+    for enter in [BY_DIAL, BY_URL] {
+        for (sender, next) in [("ben", "cleo"), ("anna", "anna")] {
+            let (site, client, desk) = logged_in(enter, "").await;
+            let account: ActorRef<Account> = client.entity("a");
+            account.reader().await.unwrap();
+            site.state().cookie = None;
+            site.server(0).dismiss_user("anna");
+            sleep(100 * MS).await;
+            assert!(is_unauthorized(&user_at(&desk).await));
+
+            site.begin_outage();
+            site.state().cookie = Some(sender);
+            site.take_runs();
+            desk.work(sender.into(), 0).send().unwrap();
+            account.work(sender.into(), 0).send().unwrap();
+            sleep(1000 * MS).await;
+            site.state().cookie = Some(next);
+            site.end_outage();
+            sleep(5000 * MS).await;
+            let runs = if sender == next { 2 } else { 0 };
+            assert_eq!(site.take_runs(), vec![(sender.to_owned(), sender.to_owned()); runs]);
+            assert_eq!(user_at(&desk).await, Ok(next.into()));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_references_of_a_login_go_on_in_order_while_a_new_dial_cannot_connect() {
+    for is_silent in [false, true] {
+        let (site, client, annas) = logged_in(BY_DIAL, "anna").await;
+        let session = annas.plain().await.unwrap();
+        drop(annas);
+        site.state().is_offline[1] = true;
+        let dial = if is_silent { Dial::with(pending::<io::Result<DuplexStream>>) } else { site.dial(1, "anna") };
+        let _printer: ActorRef<Desk> = client.service(dial, "desk").unwrap();
+        for number in 0..20 {
+            session.work(number.to_string(), 0).send().unwrap();
+            sleep(400 * MS).await;
+        }
+        session.work("20".into(), 0).await.unwrap();
+        let expected: Vec<_> = (0..=20).map(|number| (number.to_string(), "anna".to_owned())).collect();
+        assert_eq!(site.take_runs(), expected);
+
+        let of_entity = client.entity::<Account>("a").reader().await;
+        assert_eq!(outcome(of_entity), Outcome::NotExecuted);
+        site.cut(0);
+        sleep(100 * MS).await;
+        assert_eq!(user_at(&session).await, Ok("anna".into()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_references_of_a_login_stop_using_it_once_the_new_dial_logs_in_or_is_refused() {
+    for cookie in [Some("ben"), None] {
+        let (site, client, annas) = logged_in(BY_DIAL, "anna").await;
+        let session = annas.plain().await.unwrap();
+        drop(annas);
+        // Only new connections fail.
+        site.state().is_offline[0] = true;
+        site.state().cookie = cookie;
+        let _next = BY_DIAL(&site, &client, "");
+        assert_eq!(user_at(&session).await, Ok("anna".into()));
+        site.end_outage();
+        sleep(5000 * MS).await;
+        let user = user_at(&session).await;
+        assert!(if cookie.is_some() { user == Ok("ben".into()) } else { is_unauthorized(&user) }, "{user:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dial_that_cannot_connect_brings_back_no_login_that_was_ended_or_given_up_for_another() {
+    for logs_out in [true, false] {
+        let (site, client, annas) = logged_in(BY_URL, "anna").await;
+        let session = annas.plain().await.unwrap();
+        let _kept = if logs_out {
+            client.log_out("site://0:80/anna").await;
+            annas
+        } else {
+            drop(annas);
+            BY_DIAL(&site, &client, "ben")
+        };
+        site.state().is_offline[1] = true;
+        let _printer: ActorRef<Desk> = client.service(site.dial(1, "ben"), "desk").unwrap();
+        let user = user_at(&session).await;
+        assert!(matches!(user, Err(CallError::System(SystemError::Connect { .. }))), "{user:?}");
+    }
 }

@@ -2,6 +2,8 @@
 //!
 //! The rule: a request runs as the user who has made it or not at all, and a guest sees nothing of another user.
 
+use std::mem;
+
 use actor_wire::split_mix;
 use distributed_actor::{ActorRef, Address, CallError, Dial, Live, Node, transport::IntoAddress};
 use futures::FutureExt;
@@ -160,14 +162,16 @@ impl Client {
         let logs_out = self.draw(2) == 0;
         // Without a logout, these keep their user until the connection is lost.
         let needs_outage = !logs_out && (has_cookie || self.login == Login::GivenConnection);
-        let trouble = self.draw(5);
+        let trouble = self.draw(6);
         self.place += &format!(" (logout: {logs_out}, trouble: {trouble})");
         self.begin_requests();
         self.pause().await;
+        let mut refused = None;
         match trouble {
             0 => self.site.cut(0),
             1 => self.site.restart(0).await,
             2 => drop(self.site.server(0).dismiss_user(self.user)),
+            4 if has_cookie => refused = Some(self.be_refused_and_hand_over().await),
             _ => {}
         }
         if needs_outage || trouble == 3 {
@@ -181,6 +185,10 @@ impl Client {
             sleep(60 * MS).await;
         }
         self.user = USERS[self.draw(3)];
+        // Without a logout, what has waited through the outage counts as the refused user's.
+        if !logs_out && refused == Some(self.user) {
+            self.user = "fred";
+        }
         self.site.state().cookie = Some(self.user);
         self.site.end_outage();
         if logs_out {
@@ -191,6 +199,19 @@ impl Client {
         }
         self.begin_requests();
         self.subscribe().await;
+    }
+
+    /// Has the user refused, and another one begin during an outage. Returns the refused user.
+    async fn be_refused_and_hand_over(&mut self) -> &'static str {
+        self.site.state().cookie = None;
+        self.site.cut(0);
+        self.site.cut(1);
+        sleep(100 * MS).await;
+        let refusal = self.door.service.work(self.user.into(), 0).await;
+        assert!(is_unauthorized(&refusal), "{}: {refusal:?}", self.place);
+        self.site.begin_outage();
+        self.site.state().cookie = Some("emil");
+        mem::replace(&mut self.user, "emil")
     }
 
     async fn subscribe(&mut self) {

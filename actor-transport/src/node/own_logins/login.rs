@@ -46,6 +46,11 @@ pub(super) enum LoginStage {
         lost: Stamp,
         waited: Stamp,
     },
+    /// Like `Interrupted`, but a server has refused the login at `lost`, which ends it.
+    Refused {
+        lost: Stamp,
+        waited: Stamp,
+    },
     /// Requests from this stamp on belong to the next login.
     Ended(Stamp),
     /// Like `Ended`, because the program has logged out.
@@ -72,12 +77,17 @@ pub(crate) struct Successor {
     pub(super) since: Stamp,
     /// `true` if the program has used both addresses at the same time. The references of the former login then keep it.
     pub(crate) is_rival: bool,
+    /// `true` if the address was dialed, but has never answered, and the former login has not ended.
+    pub(super) is_in_doubt: bool,
 }
 
 impl OwnLogin {
     /// Returns `true` if requests have had to wait for this login's connection since `stamp`.
     pub(crate) fn has_had_outage_since(&self, stamp: Stamp) -> bool {
-        matches!(self.stage, LoginStage::Interrupted { lost, waited } if waited > lost && waited > stamp)
+        match self.stage {
+            LoginStage::Interrupted { lost, waited } | LoginStage::Refused { lost, waited } => waited > lost.max(stamp),
+            _ => false,
+        }
     }
 
     /// Returns `true` if this login's requests must not run as `user`. Those without a user belong to the next login.
@@ -89,14 +99,18 @@ impl OwnLogin {
     pub(super) fn end(&self, now: Stamp, dialed: Stamp) -> Stamp {
         match self.stage {
             LoginStage::Connected => now,
-            LoginStage::Interrupted { lost, waited } => lost.max(waited.min(dialed)),
+            LoginStage::Interrupted { lost, waited } | LoginStage::Refused { lost, waited } => {
+                lost.max(waited.min(dialed))
+            }
             LoginStage::Ended(end) | LoginStage::LoggedOut(end) => end,
         }
     }
 
     /// Returns the first stamp that no longer belongs to this login, if another user has logged in through an unrelated address.
     pub(super) fn end_for(&self, next: Option<&AddressUse>, now: Stamp) -> Stamp {
-        if let LoginStage::Ended(end) | LoginStage::LoggedOut(end) = self.stage {
+        if let LoginStage::Refused { waited: end, .. } | LoginStage::Ended(end) | LoginStage::LoggedOut(end) =
+            self.stage
+        {
             return end;
         }
         // The requests that were held back for the next address are its own.
@@ -157,7 +171,11 @@ impl OwnLogin {
         }
         let is_held = services.get(&self.address).is_some_and(|own| own.dropped.is_none());
         let given_up = match (self.stage, self.dropped) {
-            (LoginStage::Ended(end) | LoginStage::LoggedOut(end), _) if end < made => end,
+            (LoginStage::Refused { lost: end, .. } | LoginStage::Ended(end) | LoginStage::LoggedOut(end), _)
+                if end < made =>
+            {
+                end
+            }
             (LoginStage::LoggedOut(end), _) if !is_held || used.answer == Some(server) => end,
             (_, dropped) => dropped?,
         };
@@ -171,7 +189,9 @@ impl OwnLogin {
             return None;
         }
         let is_rival = !self.has_logged_out() && used.was_dialed_before(given_up);
-        Some(Successor { server, address: address.clone(), since: given_up.max(made), is_rival })
+        let goes_on = matches!(self.stage, LoginStage::Connected | LoginStage::Interrupted { .. });
+        let is_in_doubt = goes_on && used.dialed.is_some() && used.answer.is_none();
+        Some(Successor { server, address: address.clone(), since: given_up.max(made), is_rival, is_in_doubt })
     }
 }
 

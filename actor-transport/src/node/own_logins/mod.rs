@@ -8,6 +8,8 @@
 //! - `service_addresses.rs` knows at which addresses the program has services.
 //! - `events.rs` reports dials and logouts to the table, and closes the connections of the logins that end.
 //! - `succession.rs` holds requests back while the program changes to another `Dial` or URL.
+//!
+//! These rules are complete. A program whose change of the user they do not cover has to call `log_out`.
 
 mod events;
 mod login;

@@ -40,7 +40,7 @@ impl Inner {
     /// Has `request` polled once it may use the login at a server, after the earlier requests.
     ///
     /// # Errors
-    /// Fails with the error of the dial, if the successor cannot log in.
+    /// Fails with the error of the dial, if the successor cannot log in. A reference goes on if the successor only cannot connect.
     pub(crate) async fn after_succession<T: Send + 'static>(
         self: &Arc<Self>,
         server: NodeId,
@@ -62,7 +62,12 @@ impl Inner {
                 return request.await;
             }
             let failure = ended.upgrade().and_then(|ended| ended.failure.get().cloned());
-            Err(failure.unwrap_or_else(login_ended))
+            let failure = failure.unwrap_or_else(login_ended);
+            let is_refused = matches!(failure, SystemError::Unauthorized { .. });
+            if reached == Reached::ByReference && !is_refused && inner.has_only_unreachable_successors(server) {
+                return request.await;
+            }
+            Err(failure)
         });
         succession.requests.in_turn(self, header, checked).await
     }
@@ -107,6 +112,13 @@ impl Inner {
         let concerns_request =
             |successor: &Successor| stamp >= successor.since && (!successor.is_rival || reached == Reached::ByName);
         self.successors_of(server).iter().any(concerns_request)
+    }
+
+    /// Returns `true` if nothing shows that the program has changed its user: its new addresses may be those of other servers.
+    fn has_only_unreachable_successors(&self, server: NodeId) -> bool {
+        let is_unreachable =
+            |successor: &Successor| successor.is_in_doubt && !self.connector.known_at.is_denied(&successor.address);
+        self.successors_of(server).iter().filter(|successor| !successor.is_rival).all(is_unreachable)
     }
 
     /// Returns the succession at a server, and starts its task if it has none.

@@ -120,7 +120,7 @@ impl LoginTable {
         match login.stage {
             _ if login.dropped.is_none() => false,
             LoginStage::LoggedOut(_) => true,
-            LoginStage::Ended(_) => self.logins[position + 1..].iter().any(is_next),
+            LoginStage::Refused { .. } | LoginStage::Ended(_) => self.logins[position + 1..].iter().any(is_next),
             _ => false,
         }
     }
@@ -181,7 +181,7 @@ impl LoginTable {
     /// Records that the requests so far have to wait for a later dial, for each login that `is_affected`.
     pub(crate) fn note_outage(&mut self, is_affected: &dyn Fn(&OwnLogin) -> bool) {
         for login in self.logins.iter_mut().filter(|login| is_affected(login)) {
-            if let LoginStage::Interrupted { waited, .. } = &mut login.stage {
+            if let LoginStage::Interrupted { waited, .. } | LoginStage::Refused { waited, .. } = &mut login.stage {
                 *waited = self.now;
             }
         }
@@ -191,7 +191,7 @@ impl LoginTable {
     pub(super) fn note_refusal(&mut self, address: &Address) {
         for login in &mut self.logins {
             if login.address == *address && matches!(login.stage, LoginStage::Interrupted { .. }) {
-                login.stage = LoginStage::Ended(self.now);
+                login.stage = LoginStage::Refused { lost: self.now, waited: self.now };
             }
         }
     }
