@@ -24,15 +24,14 @@ use crate::{
 
 /// Replaces the usual limit where the runtime cannot know whether a child will ever end.
 const DOUBT_TIME_MAX: Duration = Duration::from_millis(500);
-/// Time before a restart for references to children that are just being dropped on other threads, as by the aborted tasks of a
-/// `JoinSet`. The runtime cannot see those tasks, and the next state may need the children's ports.
+/// Time for references to children that are just being dropped on other threads, as by the aborted tasks of a `JoinSet`. No event
+/// tells the runtime that there are such tasks.
 const RELEASE_TIME_MAX: Duration = Duration::from_millis(10);
 
 /// The children of a state that was dropped.
 pub(super) struct Children<S: ActorSystem> {
     pub(super) list: Vec<Child<S>>,
     pub(super) released: ReleasedEnds,
-    pub(super) has_parent_failed: bool,
 }
 
 /// A child that its parent no longer keeps alive.
@@ -70,9 +69,8 @@ pub(super) async fn await_children<S: ActorSystem>(
     if children.list.is_empty() {
         return;
     }
-    let may_restart = cell.as_ref().is_some_and(|cell| cell.may_return());
     let mut end = ParentsEnd::begin(parent, cell);
-    if may_restart && (children.has_parent_failed || end.was_killed()) && workers() > 1 {
+    if workers() > 1 {
         end.release_deadline = Some(later(end.began, RELEASE_TIME_MAX));
     }
     let mut left = end.await_all(children.list).await;

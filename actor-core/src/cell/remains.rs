@@ -58,11 +58,7 @@ impl Remains {
         if tasks.is_none() && children.is_empty() {
             return Self::Nothing;
         }
-        let children = Children {
-            list: children.into_iter().map(Child::release).collect(),
-            released,
-            has_parent_failed: shared.exit_reason().is_some_and(|reason| !reason.is_normal()),
-        };
+        let children = Children { list: children.into_iter().map(Child::release).collect(), released };
         Self::OfContext(Box::new(OfContext { tasks, children }))
     }
 

@@ -154,7 +154,7 @@ impl<A: ?Sized + Callable> Context<A> {
     ///
     /// - A reference in a task or a queued message keeps the child alive, even if it is about to be dropped. The parent first
     ///   waits for its own [tasks](Self::spawn_task), and up to half a second for actors that only its state has referred to.
-    ///   After a failure on several threads, its restart also waits 10 ms for other references.
+    ///   On several threads, it also waits up to 10 ms for other references, such as those in the tasks of its `JoinSet`.
     /// - The runtime cannot see a wait that leads through a channel, a spawned task, or a mailbox on another node.
     /// - The parent waits only half a second for what may never happen. That is a `when` condition, the end of an actor that is
     ///   not ending, or another node's reply to a method of the child. It is also the end of a new reference to the child.

@@ -4,6 +4,7 @@
 
 mod at_once;
 mod causes;
+mod children;
 mod mortal;
 mod panics;
 mod resuming;
