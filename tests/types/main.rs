@@ -6,6 +6,7 @@ mod by_hand;
 mod history;
 mod limits;
 mod machines;
+mod nesting;
 mod positions;
 mod random;
 mod released;

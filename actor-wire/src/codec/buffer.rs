@@ -28,8 +28,10 @@ pub struct EncodeBuffer {
     chained_length: usize,
     /// The capacity that `message_buffer` has given to `bytes`, if it has.
     spare_capacity: Option<NonZeroUsize>,
-    /// The position of the stack at which the latest value was first written in an unexpected way, or 0.
-    pub(super) doubted_at: usize,
+    /// The position of the stack at which it was first measured for the latest value, or 0.
+    pub(super) stack_start: usize,
+    /// `true` if the latest value was written in an unexpected way.
+    pub(super) is_doubted: bool,
     /// `true` if the only doubt about that value is whether its IPv6 socket addresses have scopes.
     pub(super) doubts_only_scopes: bool,
     /// Other encodings of some values, for a reader that turns out to have an earlier release.
@@ -53,7 +55,8 @@ impl EncodeBuffer {
             chained: Vec::new(),
             chained_length: 0,
             spare_capacity: None,
-            doubted_at: 0,
+            stack_start: 0,
+            is_doubted: false,
             doubts_only_scopes: false,
             substitutes: Substitutes::default(),
             reads: Reads::All,
@@ -546,7 +549,8 @@ mod tests {
                     chained: Vec::new(),
                     chained_length: 0,
                     spare_capacity: None,
-                    doubted_at: 0,
+                    stack_start: 0,
+                    is_doubted: false,
                     doubts_only_scopes: false,
                     substitutes: Substitutes::default(),
                     reads: Reads::All,

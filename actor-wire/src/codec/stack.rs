@@ -9,11 +9,12 @@ use crate::IN_PAGE;
 
 /// The default of `DecodeLimits::depth_max`. A program that allows more has to provide the stack for it.
 pub(super) const DEPTH_DEFAULT: u32 = 2048;
-/// The levels of nesting that any stack has room for. A level may take several KiB in a debug build.
+/// The levels of nesting that any stack has room for. Without optimization, a level of a large type may take tens of KiB.
+pub(super) const UNMEASURED: u32 = 16;
+/// The levels of nesting that a sender writes without reading the value back.
 pub(super) const SHALLOW: u32 = if IN_PAGE { 32 } else { 128 };
 
-/// The stack that the levels beyond [`SHALLOW`] may take, in bytes: half of the smallest one that threads usually have.
-/// A web page has 1 MiB in all.
+/// The stack that a value may take, in bytes: half of the smallest one that threads usually have. A web page has 1 MiB in all.
 const STACK_MAX: usize = if cfg!(windows) || IN_PAGE { 512 * 1024 } else { 1024 * 1024 };
 
 static DEPTH_ALLOWED: AtomicU32 = AtomicU32::new(DEPTH_DEFAULT);
@@ -41,4 +42,31 @@ pub(super) fn position() -> usize {
 /// Always `false` if `depth_max` is above the default, because the program then has to provide the stack.
 pub(super) fn is_used_up(start: usize, depth_max: u32) -> bool {
     depth_max <= DEPTH_DEFAULT && position().abs_diff(start) > STACK_MAX
+}
+
+/// Measures the stack of a decoder.
+///
+/// The levels beyond [`SHALLOW`] get `STACK_MAX` for themselves, as long as the whole value takes at most half as much again.
+#[derive(Default)]
+pub(super) struct StackGauge {
+    /// The position at the first level that is measured.
+    start: usize,
+    /// The bytes that the shallow levels take, as far as they do not count for the deeper ones.
+    credit: usize,
+}
+
+impl StackGauge {
+    /// Returns `true` if there is room for another level, while `depth` levels are open. Call this from [`UNMEASURED`] on.
+    pub(super) fn has_room(&mut self, depth: u32, depth_max: u32) -> bool {
+        let here = position();
+        if depth == UNMEASURED {
+            self.start = here;
+        }
+        let used = here.abs_diff(self.start);
+        if depth == SHALLOW {
+            self.credit = used.min(STACK_MAX / 2);
+        }
+        let credit = if depth >= SHALLOW { self.credit } else { 0 };
+        depth_max > DEPTH_DEFAULT || used.saturating_sub(credit) <= STACK_MAX
+    }
 }

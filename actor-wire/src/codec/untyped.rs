@@ -33,6 +33,23 @@ impl<'de> Untyped<'_, 'de> {
         };
         ended!(reader, close(parts), value)
     }
+
+    /// Reads a bool, a number or a text.
+    ///
+    /// A build without optimization may still inline these readers, and gives each of their variables a place of its own. They
+    /// take about 16 KiB, which must not be part of each level of a nested value.
+    #[inline]
+    fn scalar<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
+        if let Some(text) = self.0.short_text() {
+            visitor.visit_borrowed_str(text)
+        } else if let Some(Token::U64(number)) = self.0.number(tag::U64) {
+            visitor.visit_u64(number)
+        } else if let Some(Token::U32(number)) = self.0.number(tag::U32) {
+            visitor.visit_u32(number)
+        } else {
+            scalar(self.0.untyped_scalar(), visitor)
+        }
+    }
 }
 
 /// Implements the methods in which a type says what it expects, by passing them to a `SourceDeserializer`.
@@ -67,17 +84,7 @@ impl<'de> Deserializer<'de> for Untyped<'_, 'de> {
 
     #[inline]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        if !self.0.begin_untyped_scalar(type_name::<V::Value>()) {
-            self.whole(visitor)
-        } else if let Some(text) = self.0.short_text() {
-            visitor.visit_borrowed_str(text)
-        } else if let Some(Token::U64(number)) = self.0.number(tag::U64) {
-            visitor.visit_u64(number)
-        } else if let Some(Token::U32(number)) = self.0.number(tag::U32) {
-            visitor.visit_u32(number)
-        } else {
-            scalar(self.0.untyped_scalar(), visitor)
-        }
+        if self.0.begin_untyped_scalar(type_name::<V::Value>()) { self.scalar(visitor) } else { self.whole(visitor) }
     }
 
     #[inline]

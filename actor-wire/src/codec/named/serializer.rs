@@ -219,12 +219,14 @@ impl Writer {
     #[inline]
     fn enter(&mut self) -> Written {
         self.depth = self.depth.wrapping_add(1);
-        if self.depth > stack::SHALLOW { self.enter_deep() } else { Ok(()) }
+        if self.depth > stack::UNMEASURED { self.enter_deep() } else { Ok(()) }
     }
 
     #[cold]
     fn enter_deep(&mut self) -> Written {
-        self.is_unusual = true;
+        if self.depth > stack::SHALLOW {
+            self.is_unusual = true;
+        }
         let depth_max = stack::depth_allowed();
         if self.depth > depth_max {
             return Err(ser::Error::custom(Fault::TooDeep));

@@ -1,7 +1,10 @@
 //! Tracks how much of the limits is left while one value is decoded.
 
 use super::{DecodeLimits, fault::Fault};
-use crate::{DecodeMemory, codec::stack};
+use crate::{
+    DecodeMemory,
+    codec::stack::{StackGauge, UNMEASURED},
+};
 
 /// The largest element for which preallocation surely stays within the budget, in bytes. With a smaller number, lists
 /// of small elements grow less often. With a larger one, the bound is tighter.
@@ -19,9 +22,9 @@ const EMPTY_MAX: u32 = 1 << 18;
 /// The depth and heap that a value may still take.
 pub(in crate::codec) struct Budget<'a> {
     depth_left: u32,
-    /// The `depth_left` at which the position of the stack is noted in `stack_start`. Deeper levels compare with that.
+    /// The `depth_left` from which on the stack is measured.
     deep_from: u32,
-    stack_start: usize,
+    stack: StackGauge,
     /// The number of elements that took no bytes.
     empty: u32,
     /// Heap that may be taken without a reservation in `memory`.
@@ -57,11 +60,11 @@ impl<'a> Budget<'a> {
         let heap_left = if memory.is_some() { heap.min(UNSHARED) } else { heap };
         let heap_beyond = heap.saturating_sub(heap_left);
         let depth_left = limits.depth_max;
-        let deep_from = limits.depth_max.saturating_sub(stack::SHALLOW);
+        let deep_from = limits.depth_max.saturating_sub(UNMEASURED);
         Self {
             depth_left,
             deep_from,
-            stack_start: 0,
+            stack: StackGauge::default(),
             empty: 0,
             heap_left,
             heap_beyond,
@@ -124,18 +127,16 @@ impl<'a> Budget<'a> {
         Some(Outer { depth_left, inline_left })
     }
 
-    /// Checks a level beyond the shallow ones. The first such level notes the position of the stack, and later ones measure it.
+    /// Checks that a deep level is within the limit, and that the stack has room for it.
     #[cold]
     #[inline(never)]
     fn enter_deep(&mut self) -> Result<(), Fault> {
         if self.depth_left == 0 {
             return Err(Fault::TooDeep);
-        } else if self.depth_left == self.deep_from {
-            self.stack_start = stack::position();
-        } else if stack::is_used_up(self.stack_start, self.deep_from.saturating_add(stack::SHALLOW)) {
-            return Err(Fault::NoStack);
         }
-        Ok(())
+        let depth_max = self.deep_from.saturating_add(UNMEASURED);
+        let depth = depth_max.saturating_sub(self.depth_left);
+        if self.stack.has_room(depth, depth_max) { Ok(()) } else { Err(Fault::NoStack) }
     }
 
     /// Counts an element that took no bytes.

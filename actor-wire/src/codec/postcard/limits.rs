@@ -20,6 +20,7 @@ pub struct DecodeLimits {
     /// may nest an eighth as deep as this, or 256 levels if that is more.
     ///
     /// Up to the default, a value is also refused once it takes 1 MiB of stack (512 KiB on Windows and in a web page).
+    /// That leaves out the code that serde derives to read a tagged or untagged enum from its own buffer.
     /// With a higher limit, the program has to give its threads enough stack. A sender refuses what is deeper than the
     /// default, or than the highest limit in its process.
     pub depth_max: u32,

@@ -273,9 +273,7 @@ fn conclude(
     start: usize,
 ) -> Result<(), CodecError> {
     match written {
-        Ok(kind) if kind == plan.kind && out.doubted_at == 0 && !out.wants_names && !is_marked(out.since(start)) => {
-            Ok(())
-        }
+        Ok(kind) if kind == plan.kind && !out.is_doubted && !out.wants_names && !is_marked(out.since(start)) => Ok(()),
         _ => {
             let wants_names = out.wants_names && !Plan::takes_no_bytes(ty);
             choose(value, ty, written, plan, wants_names, out, start)

@@ -23,7 +23,7 @@ use crate::{
         DecodeContext, Member, Schema, Shape,
         erased::UserType,
         schema::{Quirk, trace_for_writing},
-        stack::SHALLOW,
+        stack::{SHALLOW, UNMEASURED},
         trial::Trial,
     },
     lock::lock,
@@ -66,6 +66,8 @@ pub(super) struct Plan {
     signatures: &'static [u64],
     /// `true` if they have the form of a `SocketAddrV6`, in which serde leaves out the scope.
     pub(super) is_socket_address: bool,
+    /// `true` if a value with fields or variants has to measure the stack here: the place is deep, or should have no parts.
+    pub(super) measures_stack: bool,
     /// The hashes of the names by which the variant is read, if this is the content of one.
     names: &'static [u64],
     /// The [`address`] of a text with such a hash.
@@ -104,6 +106,7 @@ impl Plan {
             signature: AtomicU64::new(0),
             signatures: &[],
             is_socket_address: false,
+            measures_stack: true,
             names: &[],
             variant_address: AtomicU64::new(0),
         }
@@ -158,10 +161,15 @@ impl Plan {
     /// Returns `true` if this variant is read by the name.
     pub(super) fn is_named(&self, name: &'static str) -> bool {
         let is_expected = self.names.contains(&hash(name));
-        if is_expected {
+        // A deep variant is not remembered, so that each one takes the path that measures the stack.
+        if is_expected && !self.is_deep() {
             self.variant_address.store(address(name), Ordering::Relaxed);
         }
         is_expected
+    }
+
+    fn is_deep(&self) -> bool {
+        self.measures_stack && !self.parts.is_empty()
     }
 }
 
@@ -301,7 +309,8 @@ impl Builder<'_> {
             made
         });
         let is_socket_address = kind == kind::TUPLE && is_socket_address(parts);
-        Plan { parts, signatures, is_socket_address, ..Plan::leaf(kind) }
+        let measures_stack = depth > UNMEASURED;
+        Plan { parts, signatures, is_socket_address, measures_stack, ..Plan::leaf(kind) }
     }
 }
 

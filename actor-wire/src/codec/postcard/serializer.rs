@@ -28,7 +28,7 @@ impl ser::Error for CompactError {
 /// Returns `true` if the latest value of `out` is `written` as its `plan` expects. An IPv6 socket address in it may
 /// still have lost its scope, which serde leaves out.
 pub(super) fn is_as_planned(written: &WrittenKind, plan: &Plan, out: &EncodeBuffer) -> bool {
-    matches!(written, Ok(kind) if *kind == plan.kind) && (out.doubted_at == 0 || out.doubts_only_scopes)
+    matches!(written, Ok(kind) if *kind == plan.kind) && (!out.is_doubted || out.doubts_only_scopes)
 }
 
 /// Notes that the value is not written as its plan expects, so that `choice.rs` checks it when it is complete.
@@ -36,18 +36,25 @@ pub(super) fn is_as_planned(written: &WrittenKind, plan: &Plan, out: &EncodeBuff
 #[inline(never)]
 fn doubt(out: &mut EncodeBuffer) {
     out.doubts_only_scopes = false;
-    if out.doubted_at == 0 {
-        out.doubted_at = stack::position();
-    }
+    out.is_doubted = true;
 }
 
-/// Notes an unexpected value that has parts, and fails if the stack is used up. Each level that is deeper than the plan
-/// comes here, so this limits the recursion.
+/// Notes an unexpected value that has parts, and fails if the stack is used up.
 #[cold]
 #[inline(never)]
 fn doubt_parts(out: &mut EncodeBuffer) -> Result<(), CompactError> {
     doubt(out);
-    if stack::is_used_up(out.doubted_at, stack::depth_allowed()) {
+    check_stack(out)
+}
+
+/// Fails if the stack is used up. The levels that are deep or have no plan come here, so this limits the recursion.
+#[cold]
+#[inline(never)]
+fn check_stack(out: &mut EncodeBuffer) -> Result<(), CompactError> {
+    if out.stack_start == 0 {
+        out.stack_start = stack::position();
+    }
+    if stack::is_used_up(out.stack_start, stack::depth_allowed()) {
         return Err(CompactError(CodecError::new(Fault::NoStack).into()));
     }
     Ok(())
@@ -57,7 +64,7 @@ fn doubt_parts(out: &mut EncodeBuffer) -> Result<(), CompactError> {
 #[cold]
 #[inline(never)]
 fn check_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: &'static str) -> Result<(), CompactError> {
-    if variant.is_named(name) { Ok(()) } else { doubt_parts(out) }
+    if variant.is_named(name) { check_stack(out) } else { doubt_parts(out) }
 }
 
 /// Checks fields whose signature is not the remembered one. Those of an IPv6 socket address are doubted even if they
@@ -67,7 +74,7 @@ fn check_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: &'static 
 fn doubt_signature(out: &mut EncodeBuffer, plan: &'static Plan, signature: u64) {
     if !plan.accepts(signature) {
         doubt(out);
-    } else if plan.is_socket_address && out.doubted_at == 0 {
+    } else if plan.is_socket_address && !out.is_doubted {
         doubt(out);
         out.doubts_only_scopes = true;
     }
@@ -87,7 +94,8 @@ impl<'a> Serializer<'a> {
     /// It goes on to the end in any case, so that each reference and each stream in the value is written exactly once.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn new(out: &'a mut EncodeBuffer, plan: &'static Plan) -> Self {
-        out.doubted_at = 0;
+        out.is_doubted = false;
+        out.stack_start = 0;
         Self { out, plan }
     }
 
@@ -135,6 +143,15 @@ impl<'a> Serializer<'a> {
             doubt(self.out);
         }
         Ok(whole)
+    }
+
+    /// Begins a struct or a tuple that is no variant. A tagged or an untagged enum can nest these without any other level.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn measured_fields(self, kind: Kind) -> Result<FieldWriter<'a>, CompactError> {
+        if self.plan.measures_stack {
+            check_stack(self.out)?;
+        }
+        Ok(self.fields(kind, kind))
     }
 
     /// Begins a struct or a tuple. Its `signature` starts with which of the two it is. `kind` is that of the whole value.
@@ -313,17 +330,17 @@ impl<'a> ser::Serializer for Serializer<'a> {
 
     #[inline]
     fn serialize_tuple(self, _length: usize) -> Result<Self::SerializeTuple, CompactError> {
-        Ok(self.fields(kind::TUPLE, kind::TUPLE))
+        self.measured_fields(kind::TUPLE)
     }
 
     #[inline]
     fn serialize_tuple_struct(self, _name: &'static str, _length: usize) -> Result<Self::SerializeTuple, CompactError> {
-        Ok(self.fields(kind::TUPLE, kind::TUPLE))
+        self.measured_fields(kind::TUPLE)
     }
 
     #[inline]
     fn serialize_struct(self, _name: &'static str, _length: usize) -> Result<Self::SerializeStruct, CompactError> {
-        Ok(self.fields(kind::STRUCT, kind::STRUCT))
+        self.measured_fields(kind::STRUCT)
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
