@@ -13,6 +13,7 @@ use actor_transport::{
     Address,
     cluster::{Discovery, Host},
 };
+use actor_wire::input::without_secrets;
 use tokio::{sync::mpsc, time::timeout};
 
 /// Half of the first pause between attempts. The pause doubles after each attempt while the node is alone.
@@ -82,7 +83,9 @@ async fn try_contact(
                         return;
                     }
                 }
-                Err(error) => tracing::debug!(%contact, error = %OneLine(error), "a contact has not answered"),
+                Err(error) => {
+                    tracing::debug!(contact = %without_secrets(contact.as_str()), error = %OneLine(error), "a contact has not answered")
+                }
             }
         }
         let is_hurried = !has_answered && is_alone.load(Ordering::Relaxed);

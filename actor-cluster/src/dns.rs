@@ -1,13 +1,16 @@
 //! Discovers members through a domain name.
 
+use std::fmt;
+
 use actor_core::{BoxFuture, SystemError};
 use actor_transport::{Address, IntoAddress, cluster::Discovery};
+use actor_wire::input::without_secrets;
 
 /// Discovers members at all addresses of a domain name, as in `tcp://nodes.example:5301`.
 ///
 /// The name can be a headless service of Kubernetes, for example. On an encrypted transport, the certificates of the
 /// members must contain the name, or their IP addresses.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct DnsName {
     address: Address,
     /// `host:port`.
@@ -29,9 +32,15 @@ impl DnsName {
         let path = path.to_owned();
         if authority.rsplit_once(':').is_none_or(|(host, port)| host.is_empty() || port.parse::<u16>().is_err()) {
             let why = "expected a host and a port, as in `tcp://nodes.example:5301`".into();
-            return Err(SystemError::BadAddress { address: address.to_string().into(), why });
+            return Err(SystemError::BadAddress { address: without_secrets(address.as_str()).into(), why });
         }
         Ok(Self { address, authority, rest: path })
+    }
+}
+
+impl fmt::Debug for DnsName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DnsName").field("address", &self.address).finish_non_exhaustive()
     }
 }
 
@@ -39,7 +48,7 @@ impl Discovery for DnsName {
     fn addresses(&self) -> BoxFuture<'_, Result<Vec<Address>, SystemError>> {
         Box::pin(async move {
             let found = tokio::net::lookup_host(&self.authority).await.map_err(|error| SystemError::BadAddress {
-                address: self.address.to_string().into(),
+                address: without_secrets(self.address.as_str()).into(),
                 why: error.to_string().into(),
             })?;
             found.map(|socket| format!("{}://{socket}{}", self.address.scheme(), self.rest).into_address()).collect()

@@ -46,6 +46,7 @@ mod peer;
 mod processes;
 mod quic;
 mod replicas;
+mod secret_urls;
 mod slow_parts;
 mod standalone;
 mod stop_always;

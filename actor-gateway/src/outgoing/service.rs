@@ -8,7 +8,7 @@ use std::{
 
 use actor_core::{ActorRef, MethodList, SystemError};
 use actor_transport::Node;
-use actor_wire::input::{trim, without_login};
+use actor_wire::input::{trim, without_secrets};
 use axum::http::Uri;
 use prost_reflect::ServiceDescriptor;
 use tonic::{Code, metadata::MetadataMap};
@@ -231,7 +231,8 @@ impl GrpcService {
 
     /// Checks the address, and prepares TLS if it begins with `https`.
     fn dialer(&self) -> Result<Dialer, SystemError> {
-        let bad = |why: &str| SystemError::BadAddress { address: without_login(&self.address).into(), why: why.into() };
+        let bad =
+            |why: &str| SystemError::BadAddress { address: without_secrets(&self.address).into(), why: why.into() };
         let is_usable =
             |address: &Uri| matches!(address.scheme_str(), Some("http" | "https")) && address.host().is_some();
         let address = self.address.parse().ok().filter(is_usable);
@@ -279,7 +280,7 @@ impl GrpcService {
     }
 
     fn failed(&self, why: String) -> SystemError {
-        SystemError::Connect { address: without_login(&self.address).into(), why: why.into() }
+        SystemError::Connect { address: without_secrets(&self.address).into(), why: why.into() }
     }
 }
 
@@ -287,7 +288,7 @@ impl fmt::Debug for GrpcService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Without the headers, which may have a token.
         f.debug_struct("GrpcService")
-            .field("address", &without_login(&self.address))
+            .field("address", &without_secrets(&self.address))
             .field("name", &self.name)
             .finish_non_exhaustive()
     }

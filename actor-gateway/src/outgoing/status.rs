@@ -4,6 +4,7 @@ use std::{error::Error, sync::Arc, time::Duration};
 
 use actor_core::{CallError, Outcome, SystemError};
 use actor_transport::Encoded;
+use actor_wire::input::without_secrets;
 use bytes::Bytes;
 use prost::Message as _;
 use tonic::{Code, ConnectError, Status, TimeoutExpired};
@@ -67,7 +68,8 @@ impl CallContext {
         let deadline = SystemError::Deadline { after: self.timeout, outcome: known.unwrap_or(Outcome::Unknown) };
         match status.code() {
             _ if cause::<ConnectError>(status).is_some() => {
-                SystemError::Connect { address: self.connection.dialer.address.to_string().into(), why: text }
+                let address = without_secrets(&self.connection.dialer.address.to_string());
+                SystemError::Connect { address: address.into(), why: text }
             }
             _ if cause::<TimeoutExpired>(status).is_some() => deadline,
             _ if !is_answer(status) => {

@@ -29,7 +29,10 @@ impl NodeBuilder {
             if is_for_members && !advertised.replaces(address, listen) {
                 Joined::check_listen(address)?;
             }
-            let wrong = |why: String| SystemError::BadAddress { address: address.to_string().into(), why: why.into() };
+            let wrong = |why: String| SystemError::BadAddress {
+                address: address.shown().into(),
+                why: address.hide_in(&why).into(),
+            };
             let transport = transports.serving(address)?;
             if !self.plaintext && transport.is_exposed(address) {
                 return Err(wrong(

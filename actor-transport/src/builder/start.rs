@@ -83,7 +83,7 @@ impl NodeBuilder {
             None => (None, <[Box<dyn crate::Listener>; 0]>::default()),
             Some(at) => {
                 return Err(SystemError::BadAddress {
-                    address: at.as_str().into(),
+                    address: at.shown().into(),
                     why: "a web page cannot listen".into(),
                 });
             }
@@ -203,7 +203,7 @@ fn within_limits(mut settings: Settings, limits: &Limits) -> Settings {
 /// Adds the environment variable that an address comes from to an error about that address.
 fn with_source(mut error: SystemError, sources: &[(Address, String)]) -> SystemError {
     if let SystemError::BadAddress { address, why } = &mut error
-        && let Some((_, variable)) = sources.iter().find(|(source, _)| source.as_str() == &**address)
+        && let Some((_, variable)) = sources.iter().find(|(source, _)| source.shown().as_str() == &**address)
     {
         *why = format!("{why} (the address is from {variable})").into();
     }

@@ -3,12 +3,16 @@
 use std::{fmt, net::SocketAddr, str::FromStr};
 
 use actor_core::SystemError;
+use actor_wire::input::without_secrets;
 
 use super::TransportError;
 
 /// The address of a node, for example `tcp://127.0.0.1:5301`.
 ///
 /// The scheme selects the transport, which interprets the rest.
+///
+/// `Display` and [`as_str`](Self::as_str) give the whole address. `Debug`, errors, log lines and snapshots have `***` in place of
+/// its query and its login, which may be secret.
 ///
 #[cfg_attr(not(doctest), doc = include_str!("../examples/address.md"))]
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -122,13 +126,30 @@ impl Address {
     /// around both.
     fn is_not(&self, expected: &str) -> TransportError {
         let why = format!("expected `{}://{expected}", self.scheme());
-        TransportError::Address { address: self.to_string(), why }
+        TransportError::Address { address: self.shown(), why }
     }
 
     /// Returns the whole address as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
+    }
+
+    /// Returns the text for errors, log lines and snapshots, which has no query and no login.
+    pub(crate) fn shown(&self) -> String {
+        without_secrets(&self.text)
+    }
+
+    /// Returns what [`server`](Self::server) returns, without a query and a login.
+    pub(crate) fn shown_server(&self) -> (String, Option<u16>) {
+        let shown = Self { text: self.shown().into(), scheme_length: self.scheme_length };
+        let (host, port) = shown.server();
+        (host.into(), port)
+    }
+
+    /// Hides the query and the login wherever a transport's error quotes this address.
+    pub(crate) fn hide_in(&self, error: &str) -> String {
+        error.replace(self.rest(), &without_secrets(self.rest()))
     }
 
     /// Returns the address for all nodes that can be reached through another node.
@@ -160,7 +181,7 @@ impl fmt::Display for Address {
 
 impl fmt::Debug for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Address({})", self.text)
+        write!(f, "Address({})", self.shown())
     }
 }
 
@@ -168,7 +189,7 @@ impl FromStr for Address {
     type Err = SystemError;
 
     fn from_str(text: &str) -> Result<Self, SystemError> {
-        let wrong = |why: &str| SystemError::BadAddress { address: text.into(), why: why.into() };
+        let wrong = |why: &str| SystemError::BadAddress { address: without_secrets(text).into(), why: why.into() };
         if text.is_empty() {
             return Err(wrong("the address is empty; expected one such as `tcp://host:port`"));
         }
@@ -303,6 +324,31 @@ mod tests {
         assert_eq!((address.scheme(), address.rest()), ("tcp", "127.0.0.1:5301"));
         assert_eq!(address.to_string(), "tcp://127.0.0.1:5301");
         assert_eq!(format!("{address:?}"), "Address(tcp://127.0.0.1:5301)");
+    }
+
+    #[test]
+    fn an_address_is_shown_without_its_query_and_its_login() {
+        for (address, shown) in [
+            ("ws://host:80/actors?token=sesame", "ws://host:80/actors?***"),
+            ("ws://host:80?token=sesame", "ws://host:80?***"),
+            ("ws://host:80/?mail=a@b&token=sesame", "ws://host:80/?***"),
+            ("wss://host/actors?token=sesame", "wss://host/actors?***"),
+            ("wss://host/?mail=a@b&token=sesame", "wss://***"),
+            ("ws://anna:sesame@host:80/?sesame", "ws://***@host:80/?***"),
+            ("nats://sesame@host/subject", "nats://***@host/subject"),
+            ("nats://anna:ses/ame@host:1/subject", "nats://***@host:1/subject"),
+            ("nats://anna:ses@ame@host:1/subject", "nats://***@host:1/subject"),
+            ("x+y://anna:ses?ame@host:1", "x+y://***"),
+            ("ws://[::1]:80/@anna", "ws://[::1]:80/@anna"),
+            ("unix:///run/node@1.sock", "unix:///run/node@1.sock"),
+            ("mem://?", "mem://?"),
+        ] {
+            let parsed: Address = address.parse().unwrap();
+            assert_eq!(parsed.shown(), shown);
+            assert_eq!(parsed.hide_in(&format!("{parsed} is down")), format!("{shown} is down"));
+            assert!(!parsed.shown_server().0.contains("ses"), "{address}");
+            assert_eq!(parsed.to_string(), address);
+        }
     }
 
     #[test]

@@ -36,7 +36,7 @@ impl BoundSocket {
     #[must_use]
     pub fn refused(self, address: &Address) -> TransportError {
         let why = "the node's transport for this scheme takes no socket from `listen_on`".into();
-        TransportError::Address { address: address.to_string(), why }
+        TransportError::Address { address: address.shown(), why }
     }
 
     /// Duplicates the socket, finds out whether it is for TCP or a Unix socket, and returns it with its address.

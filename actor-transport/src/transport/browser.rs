@@ -7,7 +7,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use actor_wire::{SystemError, runtime::after_panic};
+use actor_wire::{SystemError, input::without_secrets, runtime::after_panic};
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -45,7 +45,7 @@ impl Transport for BrowserTransport {
         };
         let sender = SocketSender(receiver.socket.clone());
         let carries = Carries { checksum: true, ..Carries::INTACT };
-        Ok(carries.established(address.to_string(), (Box::new(receiver), Box::new(sender)), Proven::default()))
+        Ok(carries.established(address.shown(), (Box::new(receiver), Box::new(sender)), Proven::default()))
     }
 }
 
@@ -59,7 +59,7 @@ pub(super) fn at_own_origin(path: &str) -> Result<Address, SystemError> {
         Some(("https", host)) => ["wss://", host, path].concat().parse(),
         _ => {
             let why = "a path needs a page from `http` or `https`; give the whole address, as in `wss://host/path`";
-            Err(SystemError::BadAddress { address: path.into(), why: why.into() })
+            Err(SystemError::BadAddress { address: without_secrets(path).into(), why: why.into() })
         }
     }
 }
@@ -92,7 +92,7 @@ struct SocketReceiver {
 impl SocketReceiver {
     fn open(address: &Address) -> Result<Self, TransportError> {
         let socket = WebSocket::new(address.as_str()).map_err(|_| TransportError::Address {
-            address: address.to_string(),
+            address: address.shown(),
             why: "the browser refuses it: it is no URL, or has `ws` in a page with `https`".into(),
         })?;
         socket.set_binary_type(BinaryType::Arraybuffer);

@@ -100,7 +100,7 @@ pub trait Transport: Send + Sync + 'static {
     fn is_exposed(&self, address: &Address) -> bool {
         if !self.is_local() && !address.is_loopback() {
             tracing::warn!(
-                %address,
+                address = %address.shown(),
                 "other machines may reach this address, and its transport does not say whether it encrypts; implement `Transport::is_exposed`"
             );
         }
@@ -138,7 +138,7 @@ pub async fn connect_to_any(
     sockets::first_success(attempts, sockets::HEAD_START).await.map_err(|errors| {
         let is_closed =
             |error: &_| matches!(error, TransportError::Io(io) if io.kind() == ErrorKind::ConnectionRefused);
-        let none = || TransportError::Address { address: address.to_string(), why: "the host has no address".into() };
+        let none = || TransportError::Address { address: address.shown(), why: "the host has no address".into() };
         // Prefer any other error to "connection refused", which says the least.
         errors.into_iter().min_by_key(is_closed).unwrap_or_else(none)
     })

@@ -10,4 +10,4 @@ pub mod pem;
 mod scan;
 mod text;
 
-pub use self::text::{decode, is_key_material, shown_path, stray_characters, trim, unquote, without_login};
+pub use self::text::{decode, is_key_material, shown_path, stray_characters, trim, unquote, without_secrets};

@@ -93,12 +93,36 @@ pub(super) fn is_base64(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"+/".contains(&byte)
 }
 
-/// Returns a URL for messages, with `***` in place of its login. The user is hidden, too, because it may be a token.
+/// Returns a URL for messages, with `***` in place of its login and its query. The user is hidden, too, because it may be a token.
+///
+/// The URL need not be valid, so a password may contain `/`, `?` or `@`.
 #[must_use]
-pub fn without_login(url: &str) -> String {
-    let Some((login, server)) = url.rsplit_once('@') else { return url.into() };
-    match login.split_once("://") {
-        Some((scheme, _)) if scheme.chars().all(char::is_alphabetic) => format!("{scheme}://***@{server}"),
-        _ => format!("***@{server}"),
+pub fn without_secrets(url: &str) -> String {
+    let is_of_scheme = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '+' | '-' | '.');
+    let scheme_length = match url.split_once("://") {
+        Some((scheme, _)) if scheme.chars().all(is_of_scheme) => scheme.len() + "://".len(),
+        _ => 0,
+    };
+    let (scheme, rest) = url.split_at(scheme_length);
+    let (place, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
+    // A `?` alone, as in `mem://?`, hides nothing.
+    let shown_query = if query.len() > 1 { "?***" } else { query };
+    if !may_have_login(place) {
+        return [scheme, place, shown_query].concat();
     }
+    // The `?` may be part of a password, or the `@` part of a query.
+    if query.contains('@') {
+        return [scheme, "***"].concat();
+    }
+    match place.rsplit_once('@') {
+        Some((_, server)) => [scheme, "***@", server, shown_query].concat(),
+        None => [scheme, place, shown_query].concat(),
+    }
+}
+
+/// Returns `false` if the text after a scheme begins with a path, or with a host and a port.
+fn may_have_login(place: &str) -> bool {
+    let authority = place.split('/').next().unwrap_or_default();
+    let has_port = authority.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    authority.contains('@') || !(has_port || place.starts_with('/'))
 }

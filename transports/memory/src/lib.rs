@@ -12,6 +12,7 @@ use std::{
 };
 
 use actor_transport::{Address, Connection, Listener, Transport, TransportError};
+use actor_wire::input::without_secrets;
 use async_trait::async_trait;
 use tokio::sync::mpsc;
 
@@ -100,8 +101,9 @@ impl Transport for MemoryTransport {
     }
 
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
+        let shown = without_secrets(address.as_str());
         let refused =
-            |why: &str| io::Error::new(io::ErrorKind::ConnectionRefused, format!("nothing listens at {address}{why}"));
+            |why: &str| io::Error::new(io::ErrorKind::ConnectionRefused, format!("nothing listens at {shown}{why}"));
         let (sender, number) = {
             let mut listening = self.lock();
             listening.connections += 1;
@@ -110,7 +112,7 @@ impl Transport for MemoryTransport {
         };
         // Each connection has a number in its remote address. Otherwise the limit of connections per address, which is
         // meant for strangers, would count all connections within the process together.
-        let (here, there) = memory_pair(&format!("{}, connection {number}", address.rest()));
+        let (here, there) = memory_pair(&format!("{}, connection {number}", without_secrets(address.rest())));
         sender.send(there).await.map_err(|_| refused(": its node was dropped or shut down"))?;
         Ok(here)
     }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_transport::{Address, TransportError};
-use actor_wire::{input::without_login, lock};
+use actor_wire::{input::without_secrets, lock};
 use async_nats::{
     Client, ConnectError, ConnectErrorKind, ConnectOptions, Event,
     rustls::{self, ClientConfig, RootCertStore},
@@ -46,8 +46,8 @@ pub(crate) struct Access {
 
 impl fmt::Debug for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let logins: Vec<_> = self.logins.iter().map(|(server, login)| (without_login(server), login)).collect();
-        let shown = |cluster: &Vec<String>| cluster.iter().map(|server| without_login(server)).collect();
+        let logins: Vec<_> = self.logins.iter().map(|(server, login)| (without_secrets(server), login)).collect();
+        let shown = |cluster: &Vec<String>| cluster.iter().map(|server| without_secrets(server)).collect();
         let clusters: Vec<Vec<String>> = self.clusters.iter().map(shown).collect();
         let mut access = f.debug_struct("Access");
         access.field("logins", &logins).field("clusters", &clusters);
@@ -154,7 +154,7 @@ impl Servers {
         let client = connected.map_err(|error| self.explain(authority, patience, &error))?;
         // Servers from version 2.2 on report messages that reach no subscriber.
         if !client.server_info().headers {
-            let authority = without_login(authority);
+            let authority = without_secrets(authority);
             return Err(TransportError::Other(format!("the NATS server at {authority} is older than version 2.2")));
         }
         Ok(Server { authority: authority.to_owned(), client, events })
@@ -218,7 +218,7 @@ impl Servers {
     fn explain(&self, authority: &str, patience: Duration, error: &ConnectError) -> TransportError {
         let io = std::error::Error::source(error).and_then(|source| source.downcast_ref::<std::io::Error>());
         let tls = io.and_then(|io| io.get_ref()?.downcast_ref::<rustls::Error>());
-        let server = without_login(authority);
+        let server = without_secrets(authority);
         let what = match (error.kind(), io, tls) {
             (_, _, Some(_)) if !self.has_tls() => {
                 "requires TLS: set `NatsTransport::server_tls`, which needs the feature `tls`".into()

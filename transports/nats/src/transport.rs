@@ -3,6 +3,7 @@
 use std::{fmt, io, path::PathBuf, sync::Arc, time::Duration};
 
 use actor_transport::{Address, Connection, Listener, Transport, TransportError};
+use actor_wire::input::without_secrets;
 use async_trait::async_trait;
 use tokio::{
     sync::mpsc::{Receiver, channel},
@@ -183,7 +184,7 @@ impl Transport for NatsTransport {
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         let (server, subject) = parts(address)?;
         let uplink = self.uplinks.get(&server, &self.access).await?;
-        dial(&uplink, subject, address.rest().to_owned(), &self.security).await
+        dial(&uplink, subject, without_secrets(address.rest()), &self.security).await
     }
 
     fn is_exposed(&self, address: &Address) -> bool {
@@ -201,7 +202,7 @@ impl Transport for NatsTransport {
 
 /// Splits an address into the server, as `host:port`, and the subject.
 fn parts(address: &Address) -> Result<(String, &str), TransportError> {
-    let wrong = |why: &str| TransportError::Address { address: address.to_string(), why: why.into() };
+    let wrong = |why: &str| TransportError::Address { address: without_secrets(address.as_str()), why: why.into() };
     let (server, subject) =
         address.rest().split_once('/').ok_or_else(|| wrong("expected `nats://server:port/subject`"))?;
     let is_word = |word: &str| !word.is_empty() && word.bytes().all(|b| b.is_ascii_graphic() && !b"*>/\"".contains(&b));
@@ -241,7 +242,7 @@ impl NatsListener {
     async fn listen(&mut self) -> Result<(), TransportError> {
         let uplink = self.transport.uplinks.get(&self.server, &self.transport.access).await?;
         if self.is_answered(&uplink).await? {
-            let why = format!("another node listens at the subject `{}`", self.subject);
+            let why = format!("another node listens at the subject `{}`", without_secrets(&self.subject));
             return Err(io::Error::new(io::ErrorKind::AddrInUse, why).into());
         }
         let (sender, openings) = channel(BACKLOG);
@@ -253,7 +254,8 @@ impl NatsListener {
             if has_ended && let Some(complaint) = uplink.handlers.complaint() {
                 return Err(Fault::Denied(complaint).into());
             }
-            let why = format!("the NATS server did not confirm the subscription to `{}`", self.subject);
+            let why =
+                format!("the NATS server did not confirm the subscription to `{}`", without_secrets(&self.subject));
             return Err(io::Error::new(io::ErrorKind::TimedOut, why).into());
         }
         self.listening = Some(listening);

@@ -1,6 +1,7 @@
 //! Extracts the host from `host:port`.
 
 use actor_transport::TransportError;
+use actor_wire::input::without_secrets;
 
 use crate::crypto::rustls::pki_types::ServerName;
 
@@ -17,7 +18,7 @@ pub fn host(authority: &str) -> &str {
 /// If the host is neither a DNS name nor an IP address.
 pub fn server_name(authority: &str) -> Result<ServerName<'static>, TransportError> {
     ServerName::try_from(host(authority).to_owned()).map_err(|error| TransportError::Address {
-        address: authority.into(),
+        address: without_secrets(authority),
         why: format!("the host is neither a DNS name nor an IP address: {error}"),
     })
 }

@@ -245,7 +245,7 @@ impl NodeBuilder {
             if !can_join {
                 return Err(variables.error(set, "joining a cluster needs the feature `cluster`"));
             }
-            if let Some(listener) = unreachable {
+            if let Some(listener) = unreachable.map(Address::shown) {
                 let why = format!("other members cannot connect to `{listener}`; set the address that they should use");
                 return Err(variables.error(Advertise, why));
             }
@@ -276,8 +276,9 @@ fn check(
     transports: &Transports,
 ) -> Result<(), EnvError> {
     let secure = SECURE_SCHEMES.iter().find(|(scheme, _)| *scheme == address.scheme());
+    let shown = address.shown();
     let lacks = |needed| {
-        let why = format!("it is not set, but `{address}` in {} needs it", variables.name(variable));
+        let why = format!("it is not set, but `{shown}` in {} needs it", variables.name(variable));
         Err(variables.error(needed, why))
     };
     let has_authorities = variables.text(Variable::TlsCa).is_some();
@@ -288,11 +289,11 @@ fn check(
             if variables.text(Variable::TlsCert).is_some() { Ok(()) } else { lacks(Variable::TlsCert) }
         }
         (Ok(_), _) if variable != Variable::Listen && (address.is_unspecified() || address.server().1 == Some(0)) => {
-            Err(variables.error(variable, format!("no node can be reached at `{address}`")))
+            Err(variables.error(variable, format!("no node can be reached at `{shown}`")))
         }
         (Ok(_), _) => Ok(()),
         (Err(_), Some((_, features))) if has_authorities => {
-            Err(variables.error(variable, format!("`{address}` needs a program with the features {features}")))
+            Err(variables.error(variable, format!("`{shown}` needs a program with the features {features}")))
         }
         (Err(_), Some(_)) => lacks(Variable::TlsCert),
         (Err(error), None) => Err(variables.error(variable, error)),

@@ -2,7 +2,7 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use actor_wire::input::is_key_material;
+use actor_wire::input::{is_key_material, without_secrets};
 
 use crate::Address;
 
@@ -40,10 +40,12 @@ pub(super) fn address(text: &str) -> Result<Address, String> {
         && host.chars().all(|letter| letter.is_ascii_alphanumeric() || "-._".contains(letter));
     let is_ip = host.split('%').next().is_some_and(|ip| ip.parse::<IpAddr>().is_ok());
     if !is_name && !is_ip {
-        return Err(format!("`{}` is neither a host name nor an IP address", host.escape_debug()));
+        let (shown, _) = address.shown_server();
+        return Err(format!("`{}` is neither a host name nor an IP address", shown.escape_debug()));
     }
     if text.contains(char::is_whitespace) {
-        return Err(format!("`{}` contains a space; separate addresses with commas", text.escape_debug()));
+        let shown = without_secrets(text);
+        return Err(format!("`{}` contains a space; separate addresses with commas", shown.escape_debug()));
     }
     Ok(address)
 }

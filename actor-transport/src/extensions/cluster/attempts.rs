@@ -97,8 +97,8 @@ impl Attempts {
                     refusals.push((Problem::new(ProblemKind::Refused, is_alone, message), is_due));
                 }
                 Some(Err(error)) => failed.push(error.to_string()),
-                Some(Ok(())) => pending.push(format!("{address} answers, but not as a member of a cluster")),
-                None => pending.push(format!("{address} has not answered yet")),
+                Some(Ok(())) => pending.push(format!("{} answers, but not as a member of a cluster", address.shown())),
+                None => pending.push(format!("{} has not answered yet", address.shown())),
             }
         }
         if !refusals.is_empty() || !is_alone || !view.departed().is_empty() {

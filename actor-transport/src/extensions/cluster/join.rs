@@ -106,7 +106,7 @@ impl Joined {
 /// Refuses an address such as `0.0.0.0`, which stands for all addresses of a machine.
 fn refuse_unspecified(address: &Address, why: &str) -> Result<(), SystemError> {
     if address.is_unspecified() {
-        return Err(SystemError::BadAddress { address: address.to_string().into(), why: why.into() });
+        return Err(SystemError::BadAddress { address: address.shown().into(), why: why.into() });
     }
     Ok(())
 }

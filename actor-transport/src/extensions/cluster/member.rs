@@ -100,7 +100,7 @@ impl Member {
     /// Returns the name and the addresses, for a log line.
     pub(crate) fn title(&self) -> String {
         let name = self.short_name();
-        let addresses = self.addresses().iter().map(Address::as_str).collect::<Vec<_>>();
+        let addresses = self.addresses().iter().map(Address::shown).collect::<Vec<_>>();
         if addresses.is_empty() { name } else { format!("{name} at {}", OneLine(addresses.join(", "))) }
     }
 }

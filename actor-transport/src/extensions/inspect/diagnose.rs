@@ -11,6 +11,7 @@ use super::{
 #[cfg(feature = "entities")]
 use crate::extensions::entities::listing;
 use crate::{
+    Address,
     extensions::cluster::{Member, state::board},
     node::{
         Inner, Node,
@@ -68,7 +69,7 @@ pub(crate) async fn diagnose(inner: &Inner, request: &SnapshotRequest) -> Diagno
     let describe = |member: &Member| DeadMember {
         node: member.id().to_string(),
         name: member.name().into(),
-        addresses: member.addresses().iter().map(ToString::to_string).collect(),
+        addresses: member.addresses().iter().map(Address::shown).collect(),
     };
     let dead = board(inner).dead().iter().map(describe).collect();
     let durations = inner.statistics.durations().into_iter().map(Into::into).collect();

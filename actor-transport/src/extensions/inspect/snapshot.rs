@@ -10,6 +10,7 @@ use actor_core::{ActorId, ActorState, AnyLocal, NodeId, SystemError};
 use actor_wire::{Instant, lock, now, runtime::yield_now};
 
 use crate::{
+    Address,
     node::{
         Inner, Node, PeerLink,
         calls::operation::{Needs, Operation, Permission},
@@ -112,7 +113,7 @@ fn describe(inner: &Inner, mut census: Census<'_>) -> NodeSnapshot {
     NodeSnapshot {
         node: inner.id.to_string(),
         name: inner.name.clone(),
-        addresses: inner.addresses.iter().map(ToString::to_string).collect(),
+        addresses: inner.addresses.iter().map(Address::shown).collect(),
         cluster: inner.connector.cluster_name.clone().unwrap_or_default(),
         taken_at: clock.unix,
         uptime_seconds: clock.now.saturating_duration_since(Inspection::of(inner).begun).as_secs_f64(),
@@ -238,7 +239,7 @@ fn connections(inner: &Inner) -> Vec<ConnectionSnapshot> {
         ConnectionSnapshot {
             peer: link.peer().to_string(),
             name: link.identity.get().map(|peer| peer.claimed_name().to_owned()).unwrap_or_default(),
-            address: inner.peers.addresses(link.peer()).first().map(ToString::to_string).unwrap_or_default(),
+            address: inner.peers.addresses(link.peer()).first().map(Address::shown).unwrap_or_default(),
             connected: link.is_attached(),
             age_seconds: link.age().as_secs_f64(),
             calls_out: stats.calls_out as u64,

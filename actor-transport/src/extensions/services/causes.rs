@@ -10,7 +10,7 @@ pub(super) fn unanswered(address: &Address) -> SystemError {
 }
 
 pub(super) fn not_reached(address: &Address, why: &str) -> SystemError {
-    SystemError::Connect { address: address.as_str().into(), why: why.into() }
+    SystemError::Connect { address: address.shown().into(), why: why.into() }
 }
 
 /// Returns how much an error says about why a service was not found.

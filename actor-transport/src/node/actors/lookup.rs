@@ -79,7 +79,7 @@ async fn named_at(
         Ok(Err(error)) => return Err(error),
         Err(_) => {
             let why = format!("no reply within {} ms (see `call_timeout`)", call.timeout.as_millis());
-            return Err(SystemError::Connect { address: address.as_str().into(), why: why.into() });
+            return Err(SystemError::Connect { address: address.shown().into(), why: why.into() });
         }
     };
     let id = LOOK_UP.ask_behind(&link, None, &Sought(name.to_owned(), Some(hashes_of(methods))), &call).await?;

@@ -173,8 +173,8 @@ impl Node {
         if let Some(address) = self.inner.peers.addresses(node).first()
             && !span.is_disabled()
         {
-            let (server, port) = address.server();
-            span.record("server.address", server);
+            let (server, port) = address.shown_server();
+            span.record("server.address", server.as_str());
             if let Some(port) = port {
                 span.record("server.port", port);
             }

@@ -92,7 +92,7 @@ async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: St
                 let error = actor_core::OneLine(error).to_string();
                 let address = listener.address();
                 if let Some(line) = inner.connector.lines.admit(&error) {
-                    tracing::warn!(%error, %address, skipped = line.skipped, "a connection could not be accepted");
+                    tracing::warn!(%error, address = %address.shown(), skipped = line.skipped, "a connection could not be accepted");
                 }
                 runtime::sleep(pauses.take()).await;
             }

@@ -13,7 +13,7 @@ impl Advertised {
     /// Checks that each address could lead to one of the listeners.
     pub(crate) fn new(advertised: Vec<Address>, listeners: &[Address]) -> Result<Self, SystemError> {
         for address in &advertised {
-            let wrong = |why: &str| SystemError::BadAddress { address: address.to_string().into(), why: why.into() };
+            let wrong = |why: &str| SystemError::BadAddress { address: address.shown().into(), why: why.into() };
             let Some(listener) = listeners.iter().find(|listener| leads_to(address, listener, listeners)) else {
                 return Err(wrong("it is advertised, but the node listens on no address with this scheme"));
             };

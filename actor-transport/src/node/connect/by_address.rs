@@ -112,7 +112,7 @@ impl Inner {
         let asked_at = now();
         let stamp = self.own_logins.stamp();
         let address = endpoint.address.clone();
-        let fails = |why: &str| not_connected(address.as_str(), why.into());
+        let fails = |why: &str| not_connected(&address.shown(), why.into());
         self.caught_up().await;
         if let Some(node) = self.peer_at(&address) {
             return self.given_link(node).ok_or_else(|| fails("the connection that the node was given has ended"));
@@ -180,7 +180,7 @@ impl Inner {
         self.connector.known_at.set_denied(address, true);
         let why = "its node is connected already, perhaps as another user; clone the `Dial` or use the address of that \
              connection, call `log_out` for it, or start a node for each user";
-        unauthorized(address.as_str(), why.into())
+        unauthorized(&address.shown(), why.into())
     }
 
     /// Connects to whichever node answers at an endpoint.
@@ -207,11 +207,11 @@ impl Inner {
                 }
             }
             Err(Failure::Replaced(node)) => node,
-            Err(failure) => return Err(failure.at(address.as_str())),
+            Err(failure) => return Err(failure.at(&address.shown())),
         };
         self.connector.known_at.set(endpoint, node);
         if node == self.id {
-            return Err(not_connected(address.as_str(), "it is this node itself".into()));
+            return Err(not_connected(&address.shown(), "it is this node itself".into()));
         } else if let Some(link) = self.peers.attached(node)
             && !self.may_use(&link, address)
         {
@@ -229,7 +229,7 @@ impl Inner {
             }
             // A dial of the former login may have come first. The next attempt replaces its connection.
             let is_temporary = self.is_successor(&link, address);
-            return Err(if is_temporary { Failure::Duplicate.at(address.as_str()) } else { self.other_login(address) });
+            return Err(if is_temporary { Failure::Duplicate.at(&address.shown()) } else { self.other_login(address) });
         };
         // A load balancer may not lead to the same node again.
         if (matches!(error, SystemError::NodeReplaced { .. }) || self.connector.known_at.is_shared(address))
@@ -244,7 +244,7 @@ impl Inner {
     /// Has a closure make a connection. If its node is connected already, the two share that connection unless one has a login.
     /// A connection with a login makes way if its own closure no longer needs it.
     async fn dial_closure(self: &Arc<Self>, endpoint: &Endpoint, closure: &Closure) -> Linked {
-        let address = endpoint.address.as_str();
+        let address = &endpoint.address.shown();
         let try_again = || Failure::Duplicate.at(address);
         loop {
             // The peer's answer is about the connection that it has now, so it does not apply to a link that is
@@ -297,7 +297,7 @@ impl Inner {
     async fn replace_login(&self, link: &Arc<PeerLink>, address: &Address) -> Result<(), SystemError> {
         // The last messages of the former user have to arrive first.
         let round_trip = timeout(self.limits.dial_time_max, link.round_trip()).await;
-        round_trip.map_err(|_| Failure::Duplicate.at(address.as_str()))?;
+        round_trip.map_err(|_| Failure::Duplicate.at(&address.shown()))?;
         let owner = self.connector.closures.values().into_iter().find(|closure| closure.has_made(link));
         if !self.is_successor(link, address)
             && !link.is_closed()

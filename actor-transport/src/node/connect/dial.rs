@@ -104,7 +104,7 @@ async fn try_addresses(link: &Arc<PeerLink>) {
     }
     for address in addresses {
         if inner.own_logins.read(|table| table.is_retired(&address)) {
-            tried.push(address.to_string());
+            tried.push(address.shown());
             last = "its login has ended, and its services are dropped".into();
             continue;
         }
@@ -155,7 +155,7 @@ async fn try_addresses(link: &Arc<PeerLink>) {
             }
             Err(Failure::Address(why) | Failure::Gone(why) | Failure::Other(why)) => last = why,
         }
-        tried.push(address.to_string());
+        tried.push(address.shown());
         // Another address could go around the login.
         if refused && inner.connector.known_at.is_denied(&address) {
             break;
@@ -293,7 +293,7 @@ impl Inner {
             Err(Failure::Denied(_)) => self.note_refusal(address),
             Err(_) => self.note_outage_at(address),
         }
-        attempt
+        attempt.map_err(|failure| failure.without_secrets_of(address))
     }
 
     /// Begins a session on a connection that was not dialed for a link.

@@ -29,6 +29,16 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    /// Hides the query and the login of the dialed address, which a user's transport may quote.
+    pub(super) fn without_secrets_of(mut self, address: &Address) -> Self {
+        if let Self::Refused(why) | Self::Denied(why) | Self::Gone(why) | Self::Address(why) | Self::Other(why) =
+            &mut self
+        {
+            *why = address.hide_in(why);
+        }
+        self
+    }
+
     /// Returns the error for a node that could not be reached at this address.
     pub(super) fn at(self, address: &str) -> SystemError {
         match self {

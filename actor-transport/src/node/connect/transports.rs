@@ -43,8 +43,7 @@ impl Transports {
     /// # Errors
     /// [`SystemError::BadAddress`] if there is none.
     pub(crate) fn serving(&self, address: &Address) -> Result<&Arc<dyn Transport>, SystemError> {
-        let none =
-            || SystemError::BadAddress { address: address.to_string().into(), why: self.none_fits(address).into() };
+        let none = || SystemError::BadAddress { address: address.shown().into(), why: self.none_fits(address).into() };
         self.get(address).ok_or_else(none)
     }
 
@@ -67,6 +66,7 @@ impl Transports {
             let is_enough = |name: &String| name.starts_with("spiffe://") || covers_host(name, address.host());
             if !names.is_empty() && !names.iter().any(is_enough) {
                 let names = names.join(", ");
+                let address = address.shown();
                 tracing::warn!(%address, %names, "peers will refuse this node: its certificate does not name its host");
             }
         }

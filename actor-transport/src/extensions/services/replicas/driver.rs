@@ -239,9 +239,8 @@ impl Replicas {
     /// Logs that a server is down or back. No call may show that, as long as others are left.
     fn log(&self, endpoint: &Endpoint, transition: &Transition) {
         let name = OneLine(&self.role.name);
-        // Not the whole address, because the query of a URL may hold a token.
-        let (host, port) = endpoint.address.server();
-        let host = OneLine(host.split('?').next().unwrap_or_default());
+        let (host, port) = endpoint.address.shown_server();
+        let host = OneLine(host);
         let ip = endpoint.socket.map(|socket| tracing::field::display(socket.ip()));
         let state = match transition {
             Transition::Down(why) => format!("down ({why})"),
