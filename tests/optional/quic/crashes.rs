@@ -136,6 +136,41 @@ async fn a_client_keeps_its_connection_when_a_reply_meets_the_port_that_a_nat_ha
 }
 
 #[tokio::test]
+async fn a_server_that_ignores_icmp_keeps_a_client_that_is_silent_while_a_nat_changes_its_port() {
+    let tls = certificate();
+    let server = patient(&tls).transport(QuicTransport::new(tls.clone()).ignore_icmp());
+    let server = server.listen(ANY).start().await.unwrap();
+    server.register("worker", &server.spawn(Worker::default())).unwrap();
+    let relay = Relay::to(server.address()).await;
+    let client = patient(&tls).start().await.unwrap();
+    let worker: ActorRef<Worker> = client.lookup(&relay.address, "worker").await.unwrap();
+    let losses = [server.watch_node(client.id()), client.watch_node(server.id())];
+    relay.state().closes_port = true;
+    relay.state().is_cut_with_port = true;
+    let outage = async {
+        until_in_time(|| relay.state().is_cut).await;
+        // Longer than a server that heeds ICMP waits for the new port.
+        sleep(Duration::from_secs(2)).await;
+        relay.state().is_cut = false;
+    };
+    let (half, ()) = tokio::join!(worker.halve(2).timeout(LONG), outage);
+    assert_eq!(half, Ok(1));
+    assert_eq!(losses.map(FutureExt::now_or_never), [None, None]);
+}
+
+#[tokio::test]
+async fn a_client_that_ignores_icmp_keeps_its_connection_to_a_closed_port() {
+    let tls = certificate();
+    let server = serve(&tls, ANY).await;
+    let relay = Relay::to(server.address()).await;
+    let client = patient(&tls).transport(QuicTransport::new(tls.clone()).ignore_icmp()).start().await.unwrap();
+    let _worker: ActorRef<Worker> = client.lookup(&relay.address, "worker").await.unwrap();
+    let lost = client.watch_node(server.id());
+    drop(relay);
+    assert!(timeout(Duration::from_secs(2), lost).await.is_err());
+}
+
+#[tokio::test]
 async fn a_client_that_returns_from_main_closes_its_connection_behind_its_messages() {
     let tls = certificate();
     for mut runtime in [Builder::new_current_thread(), Builder::new_multi_thread()] {

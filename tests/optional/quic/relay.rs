@@ -39,6 +39,8 @@ pub(crate) struct State {
     pub(crate) changes_port: bool,
     /// The port changes just after the client's next packet, so that the server answers to a closed one.
     pub(crate) closes_port: bool,
+    /// `is_cut` is set when that port closes.
+    pub(crate) is_cut_with_port: bool,
 }
 
 impl Relay {
@@ -116,6 +118,10 @@ async fn pass(front: UdpSocket, server: SocketAddr, state: Arc<Mutex<State>>) {
                 let _ = back.send_to(&packet, server).await;
                 if std::mem::take(&mut state.lock().unwrap().closes_port) {
                     back = bind_for(server).await;
+                    let mut state = state.lock().unwrap();
+                    if state.is_cut_with_port {
+                        state.is_cut = true;
+                    }
                 }
                 // The server reads before its buffer overflows.
                 if delayed.len().is_multiple_of(16) {

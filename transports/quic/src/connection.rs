@@ -17,7 +17,7 @@ use crate::{
     halves::{QuicReceiver, QuicSender},
     peer_ports::PortWatch,
     port::{OpenPort, PortUse},
-    socket,
+    socket::{self, Icmp},
 };
 
 const CARRIES: Carries = Carries { bulk_streams: BULK_STREAMS as usize, ..Carries::INTACT };
@@ -30,8 +30,9 @@ pub(crate) async fn dial(
     remote: SocketAddr,
     host: &str,
     config: ClientConfig,
+    icmp: Icmp,
 ) -> Result<Box<dyn Connection>, TransportError> {
-    let (port, endpoint) = OpenPort::new(socket::dial(remote)?, EndpointConfig::default(), None)?;
+    let (port, endpoint) = OpenPort::new(socket::dial(remote, icmp)?, icmp, EndpointConfig::default(), None)?;
     let watch = port.peers().watch(remote);
     let begun = port.drivers().begin(|| endpoint.connect_with(config, remote, host));
     let (connecting, driver) = begun.map_err(|error| TransportError::Other(error.to_string()))?;

@@ -12,7 +12,12 @@ use std::{
 use actor_wire::lock;
 use quinn::{Endpoint, EndpointConfig, ServerConfig};
 
-use crate::{closable::ClosableSocket, drivers::Drivers, peer_ports::PeerPorts, socket};
+use crate::{
+    closable::ClosableSocket,
+    drivers::Drivers,
+    peer_ports::PeerPorts,
+    socket::{self, Icmp},
+};
 
 /// Keeps a port open. Each connection has a clone, and so has a listener.
 pub(crate) type PortUse = Arc<OpenPort>;
@@ -24,11 +29,12 @@ impl OpenPort {
     /// Returns the port of a socket, and its endpoint. It listens if it has the configuration of a server.
     pub(crate) fn new(
         socket: UdpSocket,
+        icmp: Icmp,
         config: EndpointConfig,
         server: Option<ServerConfig>,
     ) -> io::Result<(PortUse, Endpoint)> {
         let peers = Arc::new(PeerPorts::default());
-        let socket = Arc::new(ClosableSocket::new(socket::for_quinn(socket, &peers)?));
+        let socket = Arc::new(ClosableSocket::new(socket::for_quinn(socket, icmp, &peers)?));
         let port = Arc::new_cyclic(|port: &Weak<Port>| {
             let port = port.clone();
             // When `main` returns, no operating system notifies the peers, as it would for TCP.

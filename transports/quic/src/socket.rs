@@ -15,6 +15,13 @@ use crate::peer_ports::PeerPorts;
 /// on a long link. The memory is taken only while packets wait.
 const BUFFER_BYTES: usize = 8 << 20;
 
+/// Whether the report of a closed port ends a connection.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Icmp {
+    Heeded,
+    Ignored,
+}
+
 /// Returns the socket of a listener.
 pub(crate) fn listen(local: SocketAddr) -> io::Result<UdpSocket> {
     let socket = UdpSocket::bind(local)?;
@@ -28,7 +35,7 @@ pub(crate) fn listen(local: SocketAddr) -> io::Result<UdpSocket> {
 }
 
 /// Returns a socket for one connection to `remote`.
-pub(crate) fn dial(remote: SocketAddr) -> io::Result<UdpSocket> {
+pub(crate) fn dial(remote: SocketAddr, icmp: Icmp) -> io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(remote), Type::DGRAM, None)?;
     if remote.is_ipv6() {
         // For an IPv4 address in the form of IPv6. Some systems have no such sockets.
@@ -37,23 +44,24 @@ pub(crate) fn dial(remote: SocketAddr) -> io::Result<UdpSocket> {
     let any = if remote.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     socket.bind(&SocketAddr::new(any, 0).into())?;
     // This fails at once if there is no route. quinn addresses each packet, which other systems would then refuse.
-    if cfg!(any(target_os = "linux", target_os = "android")) {
+    // A connected socket also gets the reports of closed ports, each of which fails its next send.
+    if cfg!(any(target_os = "linux", target_os = "android")) && icmp == Icmp::Heeded {
         socket.connect(&remote.into())?;
     }
     Ok(socket.into())
 }
 
-/// Returns the socket as quinn needs it. It tells `peers` which of their ports are closed.
-#[cfg(any(target_os = "linux", target_os = "android"))]
-pub(crate) fn for_quinn(socket: UdpSocket, peers: &Arc<PeerPorts>) -> io::Result<Arc<dyn AsyncUdpSocket>> {
+/// Returns the socket as quinn needs it. If it heeds ICMP, it tells `peers` which of their ports are closed.
+#[cfg_attr(
+    not(any(target_os = "linux", target_os = "android")),
+    allow(unused_variables, reason = "only Linux reports them")
+)]
+pub(crate) fn for_quinn(socket: UdpSocket, icmp: Icmp, peers: &Arc<PeerPorts>) -> io::Result<Arc<dyn AsyncUdpSocket>> {
     enlarge_buffer(&socket)?;
-    Ok(Arc::new(crate::linux::ReportingSocket::new(socket, peers.clone())?))
-}
-
-/// Returns the socket as quinn needs it.
-#[cfg(not(any(target_os = "linux", target_os = "android")))]
-pub(crate) fn for_quinn(socket: UdpSocket, _: &Arc<PeerPorts>) -> io::Result<Arc<dyn AsyncUdpSocket>> {
-    enlarge_buffer(&socket)?;
+    #[cfg(any(target_os = "linux", target_os = "android"))]
+    if icmp == Icmp::Heeded {
+        return Ok(Arc::new(crate::linux::ReportingSocket::new(socket, peers.clone())?));
+    }
     quinn::Runtime::wrap_udp_socket(&quinn::TokioRuntime, socket)
 }
 

@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use actor_transport::{Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any};
+use actor_wire::input::without_secrets;
 use async_trait::async_trait;
 use quinn::Endpoint;
 use tokio::net::lookup_host;
@@ -13,7 +14,7 @@ use crate::{
     connection::{accepted, dial},
     port::{OpenPort, PortUse},
     resets::endpoint_config,
-    socket,
+    socket::{self, Icmp},
 };
 
 /// Open connections above which new clients first have to prove that they own their address (QUIC Retry).
@@ -44,16 +45,35 @@ const UNVALIDATED_MAX: usize = 128;
 ///
 /// A firewall that rejects packets looks like a crash. So can a NAT that closes a client's port and gives it another, if the
 /// round trip takes over 100 ms, if the client is paused or offline at that moment, or if it is of 0.1.5 or earlier.
+/// For such clients, use [`ignore_icmp`](Self::ignore_icmp).
 #[derive(Debug, Clone)]
 pub struct QuicTransport {
     tls: Tls,
+    icmp: Icmp,
 }
 
 impl QuicTransport {
     /// Creates a transport that uses these certificates.
     #[must_use]
     pub fn new(tls: Tls) -> Self {
-        Self { tls }
+        Self { tls, icmp: Icmp::Heeded }
+    }
+
+    /// Keeps a connection when the peer's host reports a closed port.
+    ///
+    /// Use this on a server whose clients move, or are behind a NAT that changes their ports. The node then notices a killed peer
+    /// only after `Limits::silence_max`, and its own dial to a closed port fails only after `Limits::dial_time_max`.
+    ///
+    /// ```
+    /// # use transport_quic::QuicTransport;
+    /// # fn transport(tls: transport_security::Tls) -> QuicTransport {
+    /// QuicTransport::new(tls).ignore_icmp()
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn ignore_icmp(mut self) -> Self {
+        self.icmp = Icmp::Ignored;
+        self
     }
 }
 
@@ -70,7 +90,8 @@ impl Transport for QuicTransport {
             match socket::listen(local) {
                 Ok(socket) => {
                     let bound = socket.local_addr()?;
-                    let (port, endpoint) = OpenPort::new(socket, endpoint_config(&self.tls, bound)?, Some(config))?;
+                    let of_endpoint = endpoint_config(&self.tls, bound)?;
+                    let (port, endpoint) = OpenPort::new(socket, self.icmp, of_endpoint, Some(config))?;
                     let address = address.bound_to(bound)?;
                     return Ok(Box::new(Accepting { endpoint, port, address, tls: self.tls.clone() }));
                 }
@@ -91,7 +112,7 @@ impl Transport for QuicTransport {
     }
 
     async fn connect_to(&self, address: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
-        dial(target.socket(), host(address.rest()), client(&self.tls, target)?).await
+        dial(target.socket(), host(address.rest()), client(&self.tls, target)?, self.icmp).await
     }
 
     fn is_exposed(&self, _: &Address) -> bool {
@@ -104,7 +125,7 @@ impl Transport for QuicTransport {
 }
 
 fn no_address(address: &Address) -> TransportError {
-    TransportError::Address { address: address.to_string(), why: "the host has no address".into() }
+    TransportError::Address { address: without_secrets(address.as_str()), why: "the host has no address".into() }
 }
 
 actor_transport::__private::inventory::submit! {
