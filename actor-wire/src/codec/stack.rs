@@ -16,6 +16,8 @@ pub(super) const SHALLOW: u32 = if IN_PAGE { 32 } else { 128 };
 
 /// The stack that a value may take, in bytes: half of the smallest one that threads usually have. A web page has 1 MiB in all.
 const STACK_MAX: usize = if cfg!(windows) || IN_PAGE { 512 * 1024 } else { 1024 * 1024 };
+/// The stack that the levels up to [`SHALLOW`] may take without leaving less for the deeper ones, in bytes.
+const CREDIT_MAX: usize = STACK_MAX / 2;
 
 static DEPTH_ALLOWED: AtomicU32 = AtomicU32::new(DEPTH_DEFAULT);
 
@@ -44,9 +46,12 @@ pub(super) fn is_used_up(start: usize, depth_max: u32) -> bool {
     depth_max <= DEPTH_DEFAULT && position().abs_diff(start) > STACK_MAX
 }
 
+/// Returns a later `start` for [`is_used_up`], so that the stack that was taken so far counts only beyond `CREDIT_MAX`.
+pub(super) fn with_credit(start: usize) -> usize {
+    position().clamp(start.saturating_sub(CREDIT_MAX), start.saturating_add(CREDIT_MAX))
+}
+
 /// Measures the stack of a decoder.
-///
-/// The levels beyond [`SHALLOW`] get `STACK_MAX` for themselves, as long as the whole value takes at most half as much again.
 #[derive(Default)]
 pub(super) struct StackGauge {
     /// The position at the first level that is measured.
@@ -64,7 +69,7 @@ impl StackGauge {
         }
         let used = here.abs_diff(self.start);
         if depth == SHALLOW {
-            self.credit = used.min(STACK_MAX / 2);
+            self.credit = used.min(CREDIT_MAX);
         }
         let credit = if depth >= SHALLOW { self.credit } else { 0 };
         depth_max > DEPTH_DEFAULT || used.saturating_sub(credit) <= STACK_MAX

@@ -35,6 +35,10 @@ pub(super) fn is_as_planned(written: &WrittenKind, plan: &Plan, out: &EncodeBuff
 #[cold]
 #[inline(never)]
 fn doubt(out: &mut EncodeBuffer) {
+    // A deep value is first doubted where its plan ends, which is behind the shallow levels.
+    if !out.is_doubted && out.stack_start != 0 {
+        out.stack_start = stack::with_credit(out.stack_start);
+    }
     out.doubts_only_scopes = false;
     out.is_doubted = true;
 }
