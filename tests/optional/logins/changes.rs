@@ -336,6 +336,24 @@ async fn the_references_of_a_login_go_on_in_order_while_a_new_dial_cannot_connec
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_references_of_a_connected_login_wait_only_for_the_first_attempt_of_a_silent_dial() {
+    let (_site, client, annas) = logged_in(BY_DIAL, "anna").await;
+    let session = annas.plain().await.unwrap();
+    drop(annas);
+    let printer: ActorRef<Desk> = client.service(Dial::with(pending::<io::Result<DuplexStream>>), "desk").unwrap();
+    session.work("first".into(), 0).await.unwrap();
+    for _ in 0..20 {
+        session.work("later".into(), 0).timeout(100 * MS).await.unwrap();
+        sleep(700 * MS).await;
+    }
+    let (result, ()) = tokio::join!(session.work("last".into(), 50), async {
+        sleep(10 * MS).await;
+        drop(printer);
+    });
+    result.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_references_of_a_login_stop_using_it_once_the_new_dial_logs_in_or_is_refused() {
     for cookie in [Some("ben"), None] {
         let (site, client, annas) = logged_in(BY_DIAL, "anna").await;
@@ -348,6 +366,9 @@ async fn the_references_of_a_login_stop_using_it_once_the_new_dial_logs_in_or_is
         assert_eq!(user_at(&session).await, Ok("anna".into()));
         site.end_outage();
         sleep(5000 * MS).await;
+        // This call causes the next attempt, and does not wait for it.
+        drop(user_at(&session).await);
+        sleep(100 * MS).await;
         let user = user_at(&session).await;
         assert!(if cookie.is_some() { user == Ok("ben".into()) } else { is_unauthorized(&user) }, "{user:?}");
     }

@@ -3,7 +3,10 @@
 //! A service dials only for its first call. Until then, entities and plain references would go on using the former user's
 //! connection. So the first of their requests has the new address dialed, and all wait for the result, in their order.
 
-use std::sync::{Arc, OnceLock, atomic::Ordering};
+use std::sync::{
+    Arc, OnceLock,
+    atomic::{AtomicBool, Ordering},
+};
 
 use actor_core::{BoxFuture, Header, NodeId, SystemError};
 use actor_wire::OnDrop;
@@ -18,6 +21,8 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct Succession {
     requests: HeldBack,
+    /// `true` once a request through a reference waits here. Later ones must not overtake it.
+    holds_references: AtomicBool,
     failure: OnceLock<SystemError>,
 }
 
@@ -48,13 +53,21 @@ impl Inner {
         header: &Header,
         request: BoxFuture<'static, Result<T, SystemError>>,
     ) -> Result<T, SystemError> {
-        let succession = if self.awaits_successor(server, stamp, reached) {
+        let has_successor = self.awaits_successor(server, stamp, reached);
+        let succession = if has_successor {
             self.begin_succession(server)
         } else if let Some(succession) = self.connector.successions.get(&server) {
             succession
         } else {
             return request.await;
         };
+        if reached == Reached::ByReference && !succession.holds_references.load(Ordering::Relaxed) {
+            // Each attempt at a host that is off takes seconds. So a login that is connected waits only for the first one.
+            if has_successor && self.peers.attached(server).is_some() && self.has_only_unreachable_successors(server) {
+                return request.await;
+            }
+            succession.holds_references.store(true, Ordering::Relaxed);
+        }
         let inner = self.clone();
         let ended = Arc::downgrade(&succession);
         let checked = Box::pin(async move {
