@@ -31,7 +31,7 @@ jobs:
       # `--all-targets` leaves these out.
       - run: cargo clippy --locked --workspace --test etcd --test postgres --all-features -- -D warnings
 
-  test: # like the steps core suites tests
+  test: # like the steps core tests
     strategy:
       fail-fast: false
       matrix:
@@ -45,6 +45,17 @@ jobs:
       - run: cargo test --locked --no-fail-fast --workspace
         env:
           CARGO_PROFILE_TEST_INHERITS: simulation
+
+  # `--workspace` enables all features, and so never runs the code that stands in for a missing one.
+  test-without-features: # like the steps suites
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    env:
+      CARGO_PROFILE_TEST_INHERITS: simulation
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+      - run: cargo test --locked --no-fail-fast --package tests --package actor-session --package actor-transport --package actor-wire
 
   docs: # like the steps docs
     runs-on: ubuntu-latest
