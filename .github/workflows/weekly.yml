@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: workspace seeds benches
+          - steps: workspace benches seeds
           - steps: features pages
           - steps: unoptimized
           - steps: alone
