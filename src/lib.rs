@@ -437,6 +437,11 @@ mod former;
 pub mod gateway;
 /// What is wrong with a node: see [`Node::health`].
 pub use actor_transport::health;
+/// Code around calls: logs, logins, rate limits, and tokens that expire.
+///
+/// Give an [`Interceptor`](crate::intercept::Interceptor) to a server with [`NodeBuilder::intercept`], or to a reference with
+/// [`ActorRef::with_interceptor`].
+pub mod intercept;
 /// Processes: async functions with typed mailboxes and selective receive.
 ///
 /// Use a process in place of an actor if a conversation has several steps, and other messages must wait.

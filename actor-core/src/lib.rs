@@ -8,6 +8,7 @@
 mod call;
 mod cell;
 mod durable;
+mod intercept;
 mod lifecycle;
 mod scheduler;
 mod statistics;
@@ -46,6 +47,7 @@ pub use self::{
         storage::{HeldReply, Storage},
         stored::spawn_stored,
     },
+    intercept::{ended::Ended, intercepted::Intercepted, interceptor::Interceptor, rejection::Rejection},
     lifecycle::{
         construct::{ConstructorEntry, Pace, Started},
         context::Caller,
@@ -139,6 +141,16 @@ pub use actor_wire::{Credential, EntityNames, NameTable};
 #[cfg(not(target_family = "wasm"))]
 pub mod __watchdog {
     pub use crate::scheduler::watchdog::{Finding, Watched, forget, wake_worker, watch};
+}
+
+/// Items with which a node runs interceptors. Do not use them directly.
+#[doc(hidden)]
+pub mod __intercept {
+    pub use crate::intercept::{
+        interception::{Attempt, Directory, InterceptedCall, Interception, Observer, Step, TargetName, Waiting},
+        interceptor::{InterceptingSystem, Interceptors},
+        record::Repeats,
+    };
 }
 
 /// Items with which gateways pass JSON. Do not use them directly.

@@ -2,16 +2,16 @@
 
 use std::{
     future::poll_fn,
-    pin::Pin,
+    pin::{Pin, pin},
     task::{Context, Poll},
     time::Duration,
 };
 
-use actor_core::{BoxFuture, CallError, MethodInfo, OnceId, Outcome, SystemError};
+use actor_core::{__json::JsonForms, BoxFuture, CallError, IncomingCall, MethodInfo, OnceId, Outcome, SystemError};
 use actor_transport::{Encoded, NamedActor, WrittenArguments};
 use axum::http::StatusCode;
 use bytes::Bytes;
-use futures_util::{Stream, stream::BoxStream};
+use futures_util::{Stream, future::Either, stream::BoxStream};
 use tokio::{sync::watch, time::error::Elapsed};
 use tonic::Code;
 
@@ -43,6 +43,15 @@ pub(crate) enum Encoding {
     Json,
 }
 
+impl Encoding {
+    fn parts(self) -> (Option<WrittenArguments>, Option<&'static JsonForms>) {
+        match self {
+            Self::Compact(written) => (written, None),
+            Self::Json => (None, Some(&FORMS)),
+        }
+    }
+}
+
 /// Calls a method. Dropping the future cancels the call.
 ///
 /// Streams in both directions end when the gateway stops. A call that reads a stream also ends with its lease.
@@ -56,7 +65,11 @@ pub(crate) async fn call(
 ) -> Result<Encoded, Failure> {
     let takes_stream = !arguments.streams.is_empty();
     let is_json = matches!(encoding, Encoding::Json);
-    let called = try_call(shared, actor, method, arguments, encoding, options);
+    let called = if actor.has_interceptors() {
+        Either::Left(Box::pin(call_intercepted(shared, actor, method, arguments, encoding, options)))
+    } else {
+        Either::Right(try_call(shared, actor, method, arguments, encoding, options))
+    };
     let result = if takes_stream {
         let until_end = Box::pin(async {
             tokio::select! {
@@ -90,7 +103,7 @@ pub(crate) async fn call(
     }
 }
 
-/// Calls a method within the request's time. Unlike [`call`], it does not turn errors into a [`Failure`].
+/// Calls a method within the request's time. Unlike [`call`], it passes no interceptors, and does not turn errors into a [`Failure`].
 pub(crate) fn try_call(
     shared: &Shared,
     actor: &NamedActor,
@@ -99,15 +112,36 @@ pub(crate) fn try_call(
     encoding: Encoding,
     options: &Options,
 ) -> impl Future<Output = Result<Encoded, CallError<Encoded>>> + use<> {
-    let (written, json) = match encoding {
-        Encoding::Compact(written) => (written, None),
-        Encoding::Json => (None, Some(&FORMS)),
-    };
+    let (written, json) = encoding.parts();
     let call = options.to_call(shared);
     let after = call.timeout;
     let called = actor.call_with(method, arguments, written, call, json, shared.judge.clone());
     let late = move |_| Err(SystemError::Deadline { after, outcome: Outcome::Unknown }.into());
     async move { within(after, called).await.unwrap_or_else(late) }
+}
+
+/// Does what [`try_call`] does, on a node with interceptors.
+async fn call_intercepted(
+    shared: &Shared,
+    actor: &NamedActor,
+    method: &'static MethodInfo,
+    arguments: Encoded,
+    encoding: Encoding,
+    options: &Options,
+) -> Result<Encoded, CallError<Encoded>> {
+    let (written, json) = encoding.parts();
+    let call = options.to_call(shared);
+    let after = call.timeout;
+    let length = arguments.body.len();
+    let begin = |mut call: IncomingCall, user: Option<&str>| {
+        if let Some(user) = user {
+            call.repeat = options.repeat_of(user).map(Box::new);
+        }
+        actor.begin_call(method, arguments, written, call, json, shared.judge.clone())
+    };
+    let called = pin!(actor.call_intercepted(method, length, call, options.token(), begin));
+    let late = |_| Err(SystemError::Deadline { after, outcome: Outcome::Unknown }.into());
+    within(after, called).await.unwrap_or_else(late)
 }
 
 /// The items of a stream, which fails when the gateway stops.

@@ -95,6 +95,7 @@ pub mod __private {
             encoded::{ErrorJudge, ErrorReport},
             json::{GatewayForms, decode_base64},
         },
+        node::intercept::entry::LetIn,
         transport::{
             connection::{Carries, Proven},
             messages::next_message,

@@ -86,7 +86,7 @@ pub use self::{
     lock::{lock, try_lock},
     method_info::{MethodParts, OF_PROTOCOLS, Registered, estimate_place},
     panics::{OnDrop, drop_safely},
-    rare_fields::{Credential, RareFields},
+    rare_fields::{Credential, LocalOption, RareFields},
     reply::{NotResult, Probe},
     runtime::{IN_PAGE, Instant, now},
     sort::{sort_by, sort_by_key},

@@ -8,7 +8,7 @@
 //!    it.
 //! 4. Pass it to other actor systems in `RemoteCall::header`, which does not compile until it names the field.
 
-use std::{fmt, sync::Arc};
+use std::{any::Any, fmt, panic::AssertUnwindSafe, sync::Arc};
 
 use crate::{OnceId, TraceParent};
 
@@ -28,6 +28,10 @@ pub struct RareFields {
     pub is_live: bool,
     /// Tells a node under which of its logins the first attempt of a repeated call was made. It is not sent.
     pub login_stamp: Option<u64>,
+    /// The interceptors of the reference through which the call is made. They are not sent.
+    pub interceptors: Option<LocalOption>,
+    /// The id in `once` as it has arrived, once that was tied to a user. An interceptor may name another one. It is not sent.
+    pub untied_once: Option<OnceId>,
 }
 
 impl RareFields {
@@ -59,5 +63,35 @@ impl Credential {
 impl fmt::Debug for Credential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Credential(..)")
+    }
+}
+
+/// An option of a call that stays on its node, and whose type this crate does not know.
+#[derive(Debug)]
+pub struct LocalOption(AssertUnwindSafe<Arc<dyn Any + Send + Sync>>);
+
+impl LocalOption {
+    /// Wraps a value.
+    #[must_use]
+    pub fn new(value: Arc<dyn Any + Send + Sync>) -> Self {
+        Self(AssertUnwindSafe(value))
+    }
+
+    /// Returns the value, if it has this type.
+    #[must_use]
+    pub fn get<T: Any + Send + Sync>(&self) -> Option<Arc<T>> {
+        self.0.0.clone().downcast().ok()
+    }
+}
+
+impl Clone for LocalOption {
+    fn clone(&self) -> Self {
+        Self::new(self.0.0.clone())
+    }
+}
+
+impl PartialEq for LocalOption {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
     }
 }

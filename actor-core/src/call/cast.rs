@@ -351,7 +351,7 @@ impl<S: ActorSystem> RemoteMessage<S> {
         let method = info_of!(M, A);
         let span = options.span(target.system().settings(), method, target.id());
         let mut header = options.open_one_way(target.system())?;
-        target.callee().add_credential(&mut header);
+        target.callee().add_options(&mut header);
         let call = RemoteCall::of(header, Some(types_of::<A, M>()));
         let encoder = record::<M, A>(target, &args)?;
         let args = if mem::needs_drop::<M::Args>() { Some(Box::new(args) as _) } else { None };

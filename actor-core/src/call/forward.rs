@@ -16,6 +16,7 @@ use super::{
     frame::{MethodFrame, within},
     peer_answer::PanicPolicy,
     spans,
+    target::ReferenceOptions,
 };
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, Credential, DecodeContext, DecoderOf, ErrorType,
@@ -106,13 +107,27 @@ impl<S: ActorSystem> AnyRef<S> {
     #[doc(hidden)]
     #[must_use]
     pub fn credential(&self) -> Option<&Credential> {
-        self.0.credential()
+        self.0.options()?.credential.as_ref()
+    }
+
+    /// Returns `true` if the reference has interceptors.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_interceptors(&self) -> bool {
+        self.0.options().is_some_and(|options| options.interceptors.is_some())
     }
 
     /// Returns the methods that can be called, and the types of their arguments and results.
     #[must_use]
     pub fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {
         self.0.methods()
+    }
+
+    /// Returns the types of a method that can be called.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn types_of(&self, method: &MethodInfo) -> Option<MethodTypes> {
+        self.methods().into_iter().find(|(info, _)| info.hash() == method.hash()).map(|(_, types)| types)
     }
 
     /// Decodes the arguments, calls the method, and passes the result to `handler`. Dropping the future cancels the call.
@@ -149,7 +164,7 @@ impl<S: ActorSystem> fmt::Debug for AnyRef<S> {
 /// An `ActorRef` without its type.
 trait AnyTarget<S: ActorSystem>: Send + Sync {
     fn id(&self) -> &S::ActorId;
-    fn credential(&self) -> Option<&Credential>;
+    fn options(&self) -> Option<&Arc<ReferenceOptions>>;
     fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)>;
     fn decode_error(&self, method: &MethodInfo, body: Bytes, context: &DecodeContext) -> Option<AnyError>;
     fn call(
@@ -166,8 +181,8 @@ impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
         self.id()
     }
 
-    fn credential(&self) -> Option<&Credential> {
-        self.target().credential()
+    fn options(&self) -> Option<&Arc<ReferenceOptions>> {
+        self.target().options()
     }
 
     fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {

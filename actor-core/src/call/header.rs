@@ -89,6 +89,8 @@ impl Header {
                 rare.once = None;
                 rare.login_stamp = None;
                 rare.is_json = false;
+                rare.interceptors = None;
+                rare.untied_once = None;
             });
         }
     }

@@ -251,7 +251,7 @@ impl CallOptions {
         }
         let span = self.span(callee.system.settings(), method, callee.id);
         let mut header = self.open(callee.system)?;
-        callee.add_credential(&mut header);
+        callee.add_options(&mut header);
         if callee.may_move_here() {
             // A stream cannot be sent twice.
             let retry_until = if takes_stream { None } else { header.deadline };

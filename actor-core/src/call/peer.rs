@@ -27,7 +27,7 @@ struct Facts {
 
 /// What the program has attached to a call or a connection.
 struct Values {
-    own: AssertUnwindSafe<Vec<Box<dyn Any + Send + Sync>>>,
+    own: AssertUnwindSafe<Vec<Arc<dyn Any + Send + Sync>>>,
     earlier: Option<Arc<Self>>,
 }
 
@@ -63,7 +63,7 @@ impl Peer {
     /// Adds values that calls find with [`Context::get`](crate::Context::get).
     #[doc(hidden)]
     #[must_use]
-    pub fn with_values(self, values: Vec<Box<dyn Any + Send + Sync>>) -> Self {
+    pub fn with_values(self, values: Vec<Arc<dyn Any + Send + Sync>>) -> Self {
         Self { values: Some(Arc::new(Values { own: AssertUnwindSafe(values), earlier: self.values })), ..self }
     }
 
@@ -71,7 +71,7 @@ impl Peer {
     #[doc(hidden)]
     #[must_use]
     pub fn with_context(self, context: DecodeContext) -> Self {
-        self.with_values(vec![Box::new(ContextOfPeer(context))])
+        self.with_values(vec![Arc::new(ContextOfPeer(context))])
     }
 
     /// Returns the node's id. A node gets a new one each time it starts.

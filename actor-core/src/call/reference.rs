@@ -18,6 +18,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, se
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold,
     IdOf, Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
+    call::target::ReferenceOptions,
     cell::Counted,
     lifecycle::end_listeners::Ended,
     system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf},
@@ -94,17 +95,19 @@ impl<A: ?Sized + Callable> ActorRef<A> {
 
     /// Returns `true` if the actor lives on this system, in this process.
     pub fn is_local(&self) -> bool {
-        self.target().as_local().is_some()
+        let target = self.target();
+        target.as_local().or_else(|| target.as_resident()).is_some()
     }
 
     /// Returns a reference to the same actor, whose calls and messages carry `credential`, such as a token.
     ///
-    /// Only the hook of `NodeBuilder::admit` on the actor's node sees the credential. An actor system of your own finds it with
+    /// Only the interceptors and the hook `admit` of the actor's node see the credential. An actor system of your own finds it with
     /// [`CallHeader::credential`](crate::CallHeader::credential). The method does not see it, and it is in no
     /// log, trace or stored post. Clones of the reference have it, and so does its conversion to a protocol. A copy in a
     /// message to another node does not.
     ///
-    /// - Calls within one node are not checked, and `stop`, links and live values carry no credential.
+    /// - Calls within one node are not checked, and `stop` and links carry no credential. Nor do live values,
+    ///   unless the reference has an [interceptor](Self::with_interceptor).
     /// - A node of version 0.1.2 or earlier gets the calls without it.
     /// - It has to fit into 8 KiB together with the call's metadata. Otherwise the call fails with `Unencodable`.
     /// - It is readable on a connection without encryption, and on the nodes that relay a connection.
@@ -112,7 +115,10 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// This is no method, so that it cannot hide one of the actor.
     #[must_use]
     pub fn with_credential(this: &Self, credential: impl AsRef<str>) -> Self {
-        Self::from_target(this.target().clone().with_credential(Some(Credential::new(credential.as_ref()))))
+        let credential = Some(Credential::new(credential.as_ref()));
+        let interceptors = this.target().options().and_then(|options| options.interceptors.clone());
+        let options = Arc::new(ReferenceOptions { credential, interceptors });
+        Self::from_target(this.target().clone().with_options(Some(options)))
     }
 
     /// Returns the same reference, whose remote calls go through `system`.
@@ -127,12 +133,13 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     #[doc = include_str!("../examples/downgrade.md")]
     pub fn downgrade(&self) -> WeakRef<A> {
         let target = self.target();
+        let local = target.as_local().or_else(|| target.as_resident());
         WeakRef {
             id: target.id().clone(),
             system: target.system().clone(),
-            local: target.as_local().map(Local::downgrade),
-            name: if target.as_local().is_none() { internals::hold_name(target.system(), target.id()) } else { None },
-            credential: target.credential().cloned(),
+            local: local.map(Local::downgrade),
+            name: if local.is_none() { internals::hold_name(target.system(), target.id()) } else { None },
+            options: target.options().cloned(),
             notes: target.notes().map(|notes| notes.get_or_init(Arc::default).clone()),
         }
     }
@@ -191,9 +198,11 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     #[doc = include_str!("../examples/is_alive.md")]
     pub fn is_alive(this: &Self) -> bool {
-        let remote = match &this.target().0 {
-            TargetPlace::Local(local) => return local.0.may_return() || local.0.mailbox.takes_input(),
-            TargetPlace::Remote(remote) => remote,
+        let remote = match (&this.target().0, this.target().as_resident()) {
+            (TargetPlace::Local(local), _) | (_, Some(local)) => {
+                return local.0.may_return() || local.0.mailbox.takes_input();
+            }
+            (TargetPlace::Remote(remote), None) => remote,
         };
         // Only a node knows its connections. Any other system watches again after each loss.
         let is_connected = remote.system.internals().map_or(Some(true), |node| node.is_connected_to(&remote.id));
@@ -381,7 +390,7 @@ pub struct WeakRef<A: ?Sized + Callable> {
     local: Option<WeakLocal<A>>,
     /// Keeps the id of a service or an entity known.
     name: Option<Hold>,
-    credential: Option<Credential>,
+    options: Option<Arc<ReferenceOptions>>,
     notes: Option<Arc<RemoteNotes>>,
 }
 
@@ -394,7 +403,7 @@ impl<A: ?Sized + Callable> WeakRef<A> {
             Some(weak) => Target::local(weak.upgrade().filter(|local| !local.0.is_over())?),
             None => Target::remote(self.id.clone(), self.system.clone()),
         };
-        let target = target.with_credential(self.credential.clone());
+        let target = target.with_options(self.options.clone());
         // Share the watch of `is_alive` with the reference that was downgraded.
         if let (Some(own), Some(notes)) = (target.notes(), &self.notes) {
             own.get_or_init(|| notes.clone());
@@ -412,8 +421,8 @@ impl<A: ?Sized + Callable> Clone for WeakRef<A> {
     fn clone(&self) -> Self {
         let local = self.local.clone();
         let name = self.name.clone();
-        let credential = self.credential.clone();
-        Self { id: self.id.clone(), system: self.system.clone(), local, name, credential, notes: self.notes.clone() }
+        let options = self.options.clone();
+        Self { id: self.id.clone(), system: self.system.clone(), local, name, options, notes: self.notes.clone() }
     }
 }
 

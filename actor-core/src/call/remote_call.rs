@@ -93,9 +93,17 @@ impl RemoteCall {
     }
 
     fn header_with(&self, types: Option<&str>) -> CallHeader {
-        // Each field is named, so that a new option cannot be forgotten here. Only a node has JSON, live values and logins.
-        let RareFields { credential, trace: _, once: _, is_json: _, is_live: _, login_stamp: _ } =
-            self.rare.as_deref().cloned().unwrap_or_default();
+        // Each field is named, so that a new option cannot be forgotten here. Only a node has those from `is_json` on.
+        let RareFields {
+            credential,
+            trace: _,
+            once: _,
+            is_json: _,
+            is_live: _,
+            login_stamp: _,
+            interceptors: _,
+            untied_once: _,
+        } = self.rare.as_deref().cloned().unwrap_or_default();
         CallHeader {
             timeout: self.timeout,
             chain: self.parent.as_ref().map(CallScope::to_links).unwrap_or_default(),
@@ -175,8 +183,10 @@ impl IncomingCall {
     }
 
     /// Returns the header, with what the actor system has changed.
+    #[doc(hidden)]
     #[inline]
-    pub(crate) fn into_header(self) -> Header {
+    #[must_use]
+    pub fn into_header(self) -> Header {
         let Self { timeout, deadline, parent, trace, rare, .. } = self;
         let mut header = Header { timeout, deadline, parent, rare };
         if header.trace() != trace {

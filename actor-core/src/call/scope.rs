@@ -207,7 +207,7 @@ impl CallScope {
     /// Returns this scope of another node's call with more values for [`Context::get`](crate::Context::get).
     #[doc(hidden)]
     #[must_use]
-    pub fn with_peer_values(&self, values: Vec<Box<dyn std::any::Any + Send + Sync>>) -> Self {
+    pub fn with_peer_values(&self, values: Vec<Arc<dyn std::any::Any + Send + Sync>>) -> Self {
         let mut data = ScopeData::clone(&self.0);
         data.peer = data.peer.take().map(|peer| peer.with_values(values));
         Self(Arc::new(data))

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use actor_wire::runtime::EnterGuard;
+use actor_wire::{LocalOption, runtime::EnterGuard};
 
 use crate::{
     ActorSystem, Callable, Credential, DistributedActor, Header, Hold, IdOf, Local, Presence, Protocol, Target,
@@ -13,6 +13,22 @@ use crate::{
     scheduler::actor_runtime::ActorRuntime,
     system::{RemoteNotes, RemoteTarget, TargetPlace},
 };
+
+/// What a reference adds to each of its calls.
+#[derive(Clone, Default)]
+pub(crate) struct ReferenceOptions {
+    pub(crate) credential: Option<Credential>,
+    pub(crate) interceptors: Option<LocalOption>,
+}
+
+impl ReferenceOptions {
+    pub(crate) fn add_to(&self, header: &mut Header) {
+        header.with_rare(|rare| {
+            rare.credential.clone_from(&self.credential);
+            rare.interceptors.clone_from(&self.interceptors);
+        });
+    }
+}
 
 impl<A: ?Sized + Callable> Target<A> {
     /// Creates the target for an actor of this system. An entity may move, so its target can also go through the system.
@@ -49,21 +65,28 @@ impl<A: ?Sized + Callable> Target<A> {
         system: A::System,
         hold: Option<Hold>,
         home: Option<(Local<A>, Arc<Presence>)>,
-        credential: Option<Credential>,
+        options: Option<Arc<ReferenceOptions>>,
     ) -> Self {
         let notes = OnceLock::new();
         let runtime = ActorRuntime::of(&system);
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential, notes, runtime })))
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, options, notes, runtime })))
     }
 
-    /// Returns the target with another credential. It stays as it is if it is always local, or if `None` is given.
-    pub(crate) fn with_credential(self, credential: Option<Credential>) -> Self {
-        let (TargetPlace::Remote(remote), Some(_)) = (&self.0, &credential) else { return self };
-        let id = remote.id.clone();
-        let system = remote.system.clone();
-        let hold = remote.hold.clone();
-        let home = remote.home.clone();
-        Self::elsewhere(id, system, hold, home, credential)
+    /// Returns the target with other options, unless `None` is given. Without interceptors, one that is always local stays as it is.
+    pub(crate) fn with_options(self, options: Option<Arc<ReferenceOptions>>) -> Self {
+        let Some(options) = options else { return self };
+        let has_interceptors = options.interceptors.is_some();
+        let (mut hold, mut home) = match &self.0 {
+            TargetPlace::Remote(remote) => (remote.hold.clone(), remote.home.clone()),
+            TargetPlace::Local(local) if has_interceptors => (None, Some((local.clone(), never_present()))),
+            TargetPlace::Local(_) => return self,
+        };
+        // The system runs the interceptors, so no call may take the short way to a local actor.
+        if has_interceptors && let Some((_, presence)) = &mut home {
+            *presence = never_present();
+            hold = hold.or_else(|| self.system().hold(self.id()));
+        }
+        Self::elsewhere(self.id().clone(), self.system().clone(), hold, home, Some(options))
     }
 
     /// Returns the target with another handle of a system. One that is always local stays as it is.
@@ -71,13 +94,18 @@ impl<A: ?Sized + Callable> Target<A> {
         let TargetPlace::Remote(remote) = &self.0 else { return self.clone() };
         let id = remote.id.clone();
         let home = remote.home.clone();
-        let credential = remote.credential.clone();
+        let options = remote.options.clone();
         let hold = system.hold(&id);
-        Self::elsewhere(id, system, hold, home, credential)
+        Self::elsewhere(id, system, hold, home, options)
     }
 
-    pub(crate) fn credential(&self) -> Option<&Credential> {
-        self.callee().credential
+    pub(crate) fn options(&self) -> Option<&Arc<ReferenceOptions>> {
+        self.callee().options
+    }
+
+    /// Returns the options, if the target has interceptors.
+    pub(crate) fn intercepting_options(&self) -> Option<&Arc<ReferenceOptions>> {
+        self.options().filter(|options| options.interceptors.is_some())
     }
 
     /// Returns what is known of an actor whose calls go through the system.
@@ -117,7 +145,18 @@ impl<A: ?Sized + Callable> Target<A> {
         }
     }
 
-    /// Returns `true` if the actor lives on this system, and never moves to another.
+    /// Returns the actor if it lives on this system and never moves, even if its calls go through interceptors.
+    pub(crate) fn as_resident(&self) -> Option<&Local<A>> {
+        let remote = match &self.0 {
+            TargetPlace::Local(local) => return Some(local),
+            TargetPlace::Remote(remote) => remote,
+        };
+        let (local, _) = remote.home.as_ref()?;
+        let can_move = local.0.owner().is_some_and(|owner| owner.presence().is_some());
+        if can_move { None } else { Some(local) }
+    }
+
+    /// Returns `true` if the actor lives on this system, and its calls never go through that.
     #[inline]
     pub(crate) fn is_resident(&self) -> bool {
         matches!(self.0, TargetPlace::Local(_))
@@ -134,18 +173,23 @@ impl<A: ?Sized + Callable> Target<A> {
             TargetPlace::Local(local) => {
                 let system = &local.0.system;
                 let id = &local.0.id;
-                (local.1, Callee { system, id, cell: Some(&local.0), presence: None, credential: None })
+                (local.1, Callee { system, id, cell: Some(&local.0), presence: None, options: None })
             }
             TargetPlace::Remote(remote) => {
-                let RemoteTarget { id, system, home, credential, .. } = &**remote;
-                let credential = credential.as_ref();
+                let RemoteTarget { id, system, home, options, .. } = &**remote;
+                let options = options.as_ref();
                 let Some((local, presence)) = home else {
-                    return (None, Callee { system, id, cell: None, presence: None, credential });
+                    return (None, Callee { system, id, cell: None, presence: None, options });
                 };
-                (local.1, Callee { system, id, cell: Some(&local.0), presence: Some(presence), credential })
+                (local.1, Callee { system, id, cell: Some(&local.0), presence: Some(presence), options })
             }
         }
     }
+}
+
+fn never_present() -> Arc<Presence> {
+    let is_here = false;
+    Arc::new(Presence::new(is_here))
 }
 
 /// A target, for code that does not know the actor's type.
@@ -156,7 +200,7 @@ pub(crate) struct Callee<'a, S: ActorSystem> {
     pub(crate) cell: Option<&'a ActorCell<S>>,
     /// Set for an actor that can move.
     presence: Option<&'a Presence>,
-    credential: Option<&'a Credential>,
+    options: Option<&'a Arc<ReferenceOptions>>,
 }
 
 impl<'a, S: ActorSystem> Callee<'a, S> {
@@ -169,11 +213,11 @@ impl<'a, S: ActorSystem> Callee<'a, S> {
         }
     }
 
-    /// Adds the reference's credential to the header of a call that leaves this system.
+    /// Adds the reference's credential and interceptors to the header of a call that goes through the system.
     #[inline]
-    pub(crate) fn add_credential(self, header: &mut Header) {
-        if let Some(credential) = self.credential {
-            header.with_rare(|rare| rare.credential = Some(credential.clone()));
+    pub(crate) fn add_options(self, header: &mut Header) {
+        if let Some(options) = self.options {
+            options.add_to(header);
         }
     }
 
@@ -218,7 +262,9 @@ impl<P: ?Sized + Callable> Target<P> {
             },
             TargetPlace::Remote(remote) => {
                 let home = remote.home.as_ref();
-                let hold = remote.hold.clone();
+                // The reference keeps a local actor alive, even if that has no impl of `Q`.
+                let hold =
+                    self.as_resident().map(|local| Arc::new(local.erase()) as Hold).or_else(|| remote.hold.clone());
                 let home = home.and_then(|(local, presence)| Some((local.erase().downcast()?, presence.clone())));
                 (hold, home)
             }
@@ -226,7 +272,7 @@ impl<P: ?Sized + Callable> Target<P> {
         self.remote_as(hold, home)
     }
 
-    /// Returns a target of type `Q` with this one's id, system and credential, whose calls may go through the system.
+    /// Returns a target of type `Q` with this one's id, system and options, whose calls may go through the system.
     fn remote_as<Q: ?Sized + Callable<System = P::System>>(
         &self,
         hold: Option<Hold>,
@@ -234,8 +280,8 @@ impl<P: ?Sized + Callable> Target<P> {
     ) -> Target<Q> {
         let id = self.id().clone();
         let system = self.system().clone();
-        let credential = self.credential().cloned();
-        Target::elsewhere(id, system, hold, home, credential)
+        let options = self.options().cloned();
+        Target::elsewhere(id, system, hold, home, options)
     }
 }
 

@@ -220,6 +220,20 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.may_return()
     }
 
+    /// Returns `false` for a pool and a cloned server, whose calls may begin in any order.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn keeps_order(&self) -> bool {
+        self.0.owner().is_none_or(|owner| owner.keeps_order())
+    }
+
+    /// Returns the actor's id.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn actor_id(&self) -> &S::ActorId {
+        &self.0.id
+    }
+
     /// Returns `true` if the actor's state is kept in a store.
     #[must_use]
     pub fn is_stored(&self) -> bool {

@@ -220,6 +220,12 @@ impl<A: DistributedActor> Context<A> {
         context
     }
 
+    /// Gives a [`detached`](Self::detached) context the scope of a call.
+    #[doc(hidden)]
+    pub fn set_detached_scope(&mut self, scope: Option<crate::CallScope>) {
+        self.scope = scope;
+    }
+
     /// Returns why the actor of a [`detached`](Self::detached) context would end.
     #[doc(hidden)]
     pub fn detached_exit(&self) -> Option<ExitReason> {

@@ -10,7 +10,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use actor_wire::{now, now_or_never};
+use actor_wire::{after, now, now_or_never};
 use bytes::Bytes;
 
 use super::arguments;
@@ -299,7 +299,7 @@ async fn repeat_untyped<S: ActorSystem>(
                 rare.once = Some(pending.id());
                 rare.login_stamp = login_stamp;
             });
-            callee.add_credential(&mut attempt);
+            callee.add_options(&mut attempt);
             let mut reply = limit_call(system, header.timeout, call.send(system, id, encoder, attempt, Waker::noop()));
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
@@ -326,9 +326,9 @@ async fn repeat_untyped<S: ActorSystem>(
         }
         // A call that may have run is repeated only if the actor stores its results, and so recognizes the repeat.
         let is_harmless = !may_have_run || system.stores_results(id);
+        let pause = pauses.take().max(known.and_then(SystemError::retry_after).unwrap_or_default());
         // The timers of a runtime that has ended complete at once, so there would be no pauses.
-        let is_late =
-            now() + pauses.peek() >= deadline || now_or_never(system.sleep_until(deadline).as_mut()).is_some();
+        let is_late = after(pause) >= deadline || now_or_never(system.sleep_until(deadline).as_mut()).is_some();
         let is_out_of_time = (is_late && is_transient(&error)) || matches!(known, Some(SystemError::Deadline { .. }));
         if is_out_of_time && let Some((actor, why)) = of_store.take() {
             let outcome = if may_have_run { Outcome::Unknown } else { Outcome::NotExecuted };
@@ -346,7 +346,7 @@ async fn repeat_untyped<S: ActorSystem>(
             let actor = id.to_string().into();
             return Err(SystemError::Storage { actor, why: why.into(), outcome: Outcome::Unknown }.into());
         }
-        system.sleep_until(now() + pauses.take()).await;
+        system.sleep_until(after(pause)).await;
     }
 }
 

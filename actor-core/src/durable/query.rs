@@ -5,8 +5,8 @@ use std::{any::Any, fmt, future::poll_fn, marker::PhantomData, pin::Pin, time::D
 use super::exactly_once::copied;
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DecodeContext,
-    DistributedActor, FailureOf, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target, ThrownOf,
-    ValueOf,
+    DistributedActor, FailureOf, Header, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target,
+    ThrownOf, ValueOf,
     call::{CallStage, begun_already},
     call::{
         any_call::TypedCall,
@@ -45,7 +45,8 @@ impl<M: Method<A>, A: Callable<System: LiveSystem> + ?Sized + 'static> Call<'_, 
     /// crashes, and does not keep an idle entity loaded.
     ///
     /// Equal subscriptions of one node share each evaluation. If the method has a context or is an `async fn`, they also
-    /// need equal [metadata](Self::metadata) for that. The call's timeout applies until the first result.
+    /// need equal [metadata](Self::metadata) for that. The call's timeout applies until the first result. A subscription
+    /// through a reference with an [interceptor](crate::ActorRef::with_interceptor) shares nothing.
     ///
     /// # Errors
     /// If the actor is not an entity, if the method does not qualify, or as a call of the method fails.
@@ -187,6 +188,15 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
         self.scope.as_ref().and_then(CallScope::metadata).into_iter().flat_map(|metadata| metadata.iter())
     }
 
+    /// Returns the header with which the subscription passes the interceptors of its reference, if that has any.
+    #[doc(hidden)]
+    pub fn intercepted_header(&self) -> Option<Header> {
+        let options = self.target.intercepting_options()?;
+        let mut header = Header { parent: self.scope.clone(), ..Header::default() };
+        options.add_to(&mut header);
+        Some(header)
+    }
+
     /// Makes the calls without metadata.
     pub fn forget_caller(&mut self) {
         self.scope = None;
@@ -214,6 +224,8 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
             Place::Here(entity) => entity.downcast().map(Target::resident),
             Place::There(id) => Some(Target::remote(id.clone(), self.system().clone())),
         };
+        // A credential alone is not carried, because equal subscriptions share their calls.
+        let target = target.map(|target| target.with_options(self.target.intercepting_options().cloned()));
         let wrong = || SystemError::WrongType {
             actor: self.actor().to_string().into(),
             expected: std::any::type_name::<A>().into(),

@@ -77,8 +77,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// Waits until a call that is made now would begin, so that another actor can take it without overtaking earlier ones.
     #[doc(hidden)]
     pub async fn next_turn(self) {
-        let keeps_order = self.0.owner().is_none_or(|owner| owner.keeps_order());
-        if keeps_order && self.has_work() {
+        if self.keeps_order() && self.has_work() {
             let passed = Arc::<Latch>::default();
             let reached = passed.clone();
             self.0.notify(Job::mark_of_turn(&self.0, OnDrop(move || reached.set())));

@@ -9,6 +9,7 @@ use std::{
 
 use crate::{
     ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
+    call::target::ReferenceOptions,
     cell::{ActorCell, Counted, ViewOf},
     scheduler::{actor_runtime::ActorRuntime, cohort::Cohort},
 };
@@ -85,9 +86,10 @@ pub(crate) struct RemoteTarget<A: ?Sized + Callable> {
     pub(crate) id: IdOf<A>,
     pub(crate) system: A::System,
     pub(crate) hold: Option<Hold>,
-    /// The local handle of an actor that can move, and may run here at times.
+    /// The local handle of an actor that can move, and may run here at times. A local actor whose reference has
+    /// interceptors has one, too, which is never present.
     pub(crate) home: Option<(Local<A>, Arc<Presence>)>,
-    pub(crate) credential: Option<crate::Credential>,
+    pub(crate) options: Option<Arc<ReferenceOptions>>,
     /// Created when it is first needed, and shared with the weak references that are made from this one.
     pub(crate) notes: OnceLock<Arc<RemoteNotes>>,
     /// The runtime on which the reference was made, unless the system has its own.

@@ -1,6 +1,6 @@
 //! The errors of calls, as gRPC and HTTP report them.
 
-use std::fmt::Display;
+use std::{fmt::Display, time::Duration};
 
 use actor_core::{Outcome, Schema, SystemError};
 use actor_transport::Encoded;
@@ -151,10 +151,18 @@ impl Failure {
             },
         };
         let failure = Self { outcome, name: name_of_cursor_error(error), ..Self::new(code, error) };
-        match error {
-            SystemError::Overloaded { .. } => failure.retry_soon(),
+        match (error, error.retry_after()) {
+            (_, Some(pause)) => failure.retry_after(pause),
+            (SystemError::Overloaded { .. }, None) => failure.retry_soon(),
             _ => failure,
         }
+    }
+
+    /// Tells a client that it has exceeded its rate. The header has whole seconds, so the pause is rounded up.
+    fn retry_after(mut self, pause: Duration) -> Self {
+        let seconds = u64::try_from(pause.as_nanos().div_ceil(1_000_000_000)).unwrap_or(u64::MAX);
+        self.headers.push((header::RETRY_AFTER, seconds.max(1).into()));
+        self.with_http(StatusCode::TOO_MANY_REQUESTS)
     }
 
     /// Asks the client to pause. The end of an overload cannot be known, so this is the shortest pause that the header allows.

@@ -3,8 +3,11 @@
 use std::{borrow::Cow, net::SocketAddr, sync::Arc, time::Duration};
 
 use actor_core::{
-    __json::stable_hash, CallScope, Header, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat, TraceParent,
+    __json::stable_hash, ActorSystem as _, CallScope, Header, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat,
+    TraceParent,
 };
+#[cfg(feature = "entities")]
+use actor_transport::__private::LetIn;
 use actor_transport::NamedActor;
 use actor_wire::compat::USER;
 use axum::http::{Extensions, HeaderMap};
@@ -38,8 +41,10 @@ pub(crate) struct Options {
     trace: Option<TraceParent>,
     /// The request for the hook, until `admit` takes it.
     admission: Option<Box<Admission>>,
-    /// The idempotency key and the client's token, until `admit` knows the key's owner and turns it into `repeat`.
-    idempotency: Option<Box<(Idempotency, String)>>,
+    /// The client's token, if the node's interceptors or the idempotency key need it.
+    token: Option<Box<str>>,
+    /// The idempotency key. `admit` knows its owner, and makes `repeat` from it.
+    idempotency: Option<Box<Idempotency>>,
     repeat: Option<Repeat>,
     /// The socket of the request, and whether the request has a token, until `admit` reports the user to the socket.
     socket: Option<(Arc<ListedSocket>, bool)>,
@@ -55,6 +60,8 @@ pub(crate) struct Options {
     pub(crate) reads_stream: bool,
     /// `true` for the call that reads a live value for its subscribers.
     is_live: bool,
+    /// `true` if an interceptor has attached values to a subscription.
+    has_values: bool,
 }
 
 /// The method that a request is for.
@@ -98,7 +105,10 @@ impl Options {
             if called.is_streaming {
                 return Err(invalid("a call with a stream cannot be repeated, so it takes no `Idempotency-Key`"));
             }
-            options.idempotency = Some(Box::new((key, client.token().unwrap_or_default().into())));
+            options.idempotency = Some(Box::new(key));
+        }
+        if options.idempotency.is_some() || called.actor.has_interceptors() {
+            options.token = client.token().map(Into::into);
         }
         if has_hook {
             options.admission = Some(Box::new(Admission {
@@ -125,6 +135,7 @@ impl Options {
             timeout_of_method: None,
             trace: None,
             admission: None,
+            token: None,
             idempotency: None,
             repeat: None,
             socket: client.socket.clone().map(|socket| (socket, client.token().is_some())),
@@ -135,6 +146,7 @@ impl Options {
             style: shared.settings.style,
             reads_stream: false,
             is_live: false,
+            has_values: false,
         }
     }
 
@@ -185,11 +197,11 @@ impl Options {
         {
             self.user_call = Some(shared.user_calls.begin(user, shared.settings.requests_per_user_max())?);
         }
-        if let Some((key, token)) = self.idempotency.take().map(|sent| *sent) {
+        if let Some(key) = &self.idempotency {
             identity.sort();
             let owner = match self.user() {
-                Some(user) => format!("user {user}"),
-                None if identity.is_empty() => format!("token {token}"),
+                Some(user) => owner_named(user),
+                None if identity.is_empty() => format!("token {}", self.token().unwrap_or_default()),
                 None => format!("{identity:?}"),
             };
             self.repeat = Some(key.of_user(&owner));
@@ -202,6 +214,15 @@ impl Options {
             }
         }
         Ok(())
+    }
+
+    /// Returns how the call is recognized if its idempotency key belongs to this user.
+    pub(crate) fn repeat_of(&self, user: &str) -> Option<Repeat> {
+        Some(self.idempotency.as_ref()?.of_user(&owner_named(user)))
+    }
+
+    pub(crate) fn token(&self) -> Option<&str> {
+        self.token.as_deref()
     }
 
     /// Returns the lease for a request that stays open. Fails if its user has too many streams.
@@ -231,12 +252,32 @@ impl Options {
         self.user().map_or_else(|| "none".into(), |user| format!("{:016x}", stable_hash(&[user.as_bytes()])))
     }
 
+    /// Takes over the user and the metadata that the node's interceptors have given a subscription.
+    #[cfg(feature = "entities")]
+    pub(crate) fn adopt(&mut self, passed: &LetIn) {
+        let Some(scope) = passed.header.parent.clone() else { return };
+        let links = scope.to_links();
+        for (key, value) in links.iter().filter_map(actor_wire::compat::metadata_in) {
+            if self.scope.metadata_value(key) != Some(value) {
+                self.metadata.retain(|(known, _)| known != key);
+                self.metadata.push((key.into(), value.into()));
+            }
+        }
+        self.scope = scope;
+        self.has_values = passed.has_values;
+    }
+
     /// Returns the options for a call whose result many subscribers share, and a key. Requests with equal keys may
     /// share.
     ///
     /// Unless the method `is_personal`, it learns nothing of the client.
     #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values are shared"))]
     pub(crate) fn for_sharing(mut self, shared: &Shared, is_personal: bool) -> Result<(Self, String), Failure> {
+        // Attached values cannot be compared. So the subscription keeps its own scope, and shares nothing.
+        if is_personal && self.has_values {
+            let key = format!("alone {}", shared.node.mint_call_id());
+            return Ok((Self { is_live: true, timeout: None, trace: None, ..self }, key));
+        }
         if !is_personal {
             self.metadata.clear();
             self.address.set_ip(std::net::Ipv4Addr::UNSPECIFIED.into());
@@ -295,6 +336,11 @@ impl Options {
             self.scope = self.scope.clone().and_trace_state(&states.unwrap_or_default().join(","));
         }
     }
+}
+
+/// Returns the owner of a user's idempotency keys.
+fn owner_named(user: &str) -> String {
+    format!("user {user}")
 }
 
 fn invalid(why: impl ToString) -> Failure {

@@ -45,11 +45,11 @@ impl Idempotency {
     }
 
     /// Returns the call's key, combined with the user's name, so that equal keys of two users are different calls.
-    pub(crate) fn of_user(self, user: &str) -> Repeat {
+    pub(crate) fn of_user(&self, user: &str) -> Repeat {
         match self {
-            Self::Key(key) => Repeat::Key(OnceKey::scoped(user, &key)),
+            Self::Key(key) => Repeat::Key(OnceKey::scoped(user, key)),
             Self::Numbered { client, number, oldest } => {
-                Repeat::Id(OnceId { caller: OnceKey::scoped(user, &client).to_bits(), number, oldest })
+                Repeat::Id(OnceId { caller: OnceKey::scoped(user, client).to_bits(), number: *number, oldest: *oldest })
             }
         }
     }

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use actor_core::{__json::stable_hash, ActorId, BoxFuture, CallError, Place};
+use actor_core::{__json::stable_hash, BoxFuture, CallError, Place};
 use actor_transport::{
     __private::{LiveRequest, LiveValue},
     Encoded, NamedActor,
 };
+use actor_wire::now;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 
@@ -22,20 +23,36 @@ use crate::{
 /// An error of the method ends the stream, unless the client `goes_on` after it.
 pub(crate) async fn subscribe(
     shared: &Arc<Shared>,
-    (entities, entity): (&Entities, ActorId),
+    (entities, actor): (&Entities, &NamedActor),
     endpoint: &Arc<Endpoint>,
     arguments: Bytes,
-    options: Options,
+    mut options: Options,
     seen: Option<&str>,
     goes_on: bool,
 ) -> Result<SentItems, Failure> {
-    let timeout = options.timeout(shared);
+    let entity = actor.id();
+    let mut timeout = options.timeout(shared);
+    let mut observer = None;
+    // The subscription passes the interceptors, and not its reads, which many clients share.
+    if actor.has_interceptors() {
+        let letting_in = actor.let_in(endpoint.info, arguments.len(), options.to_call(shared), options.token());
+        let passed = letting_in.await.map_err(|error| Failure::of_system(&error))?;
+        options.adopt(&passed);
+        timeout = passed.header.end().saturating_duration_since(now());
+        observer = Some(passed.observer);
+    }
     let user = options.user().map(Into::into);
     let (options, asker) = options.for_sharing(shared, LiveRequest::is_personal(endpoint.info))?;
     // Subscriptions with equal keys share their events: the same gateway, style, client and arguments.
     let form = format!("{:p} {} {asker}\n", Arc::as_ptr(shared), options.style.is_marked);
-    let request =
-        LiveRequest { entity, method: endpoint.info, key: [form.as_bytes(), &arguments].concat(), user, timeout };
+    let request = LiveRequest {
+        entity,
+        method: endpoint.info,
+        key: [form.as_bytes(), &arguments].concat(),
+        user,
+        timeout,
+        intercepted: None,
+    };
     let query = Arc::new(LiveQuery { shared: shared.clone(), endpoint: endpoint.clone(), arguments, options });
     let by_id = entities.by_id;
     let node = shared.node.clone();
@@ -47,6 +64,11 @@ pub(crate) async fn subscribe(
         Box::pin(query.clone().evaluate(actor))
     };
     let subscribed = shared.node.subscribe_live(request, Box::new(evaluate)).await;
+    match (observer, &subscribed) {
+        (Some(observer), Ok((first, _))) => observer.replied(first.is_error),
+        (Some(observer), Err(error)) => observer.failed(error),
+        (None, _) => {}
+    }
     let (first, subscription) = subscribed.map_err(|error| Failure::of_system(&error))?;
     let first_event = event(&first, goes_on)?;
     let is_seen = seen.is_some_and(|id| id.as_bytes() == first.bytes);

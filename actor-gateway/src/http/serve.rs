@@ -268,7 +268,7 @@ async fn answer(
     };
     #[cfg(feature = "entities")]
     if is_live && let Some((entities, _)) = &entity {
-        let entity = (*entities, actor.id());
+        let entity = (*entities, &actor);
         let lease = options.lease.take();
         let goes_on = accepted(&head.headers).starts_with(b"text/event-stream; errors=events");
         let events = crate::http::live::subscribe(

@@ -402,14 +402,14 @@ impl NodeBuilder {
     /// The hook returns the call to admit it, and may [attach values](Admission::with) for the method. If it returns an
     /// error, the call fails with [`SystemError::Unauthorized`] and that text, and its arguments are not decoded. The
     /// hook runs after that of [`authorize`](Self::authorize), on the task that serves the peer, so it must not block.
-    /// If it panics, the call is refused.
+    /// If it panics, the call is refused. For a check that has to await, use [`intercept`](Self::intercept).
     ///
     /// A refused caller does not learn whether the actor or the method exists, or which signature it has. So both hooks
     /// also see calls that lead nowhere. A method that this program does not have has empty names.
     ///
     /// It also sees the node's operations in the table of `authorize`, such as `stop` and `export_entity`, and the methods
-    /// that peers post to or subscribe to as live values. These have no credential, and get no attached values. So in a
-    /// cluster, admit the members by their [`peer`](Admission::peer). Only `lookup` and `watch` pass unseen, so that a
+    /// that peers post to or subscribe to as live values. Operations and posts have no credential, and a subscription has one only
+    /// from an [interceptor](actor_core::ActorRef::with_interceptor). So in a cluster, admit the members by their [`peer`](Admission::peer). Only `lookup` and `watch` pass unseen, so that a
     /// client can find the actor that it will call.
     ///
     /// The hook does not see calls within this node, which include those of its gateway. A stream is checked once, with
@@ -429,6 +429,38 @@ impl NodeBuilder {
         hook: impl Fn(Admission<'_>) -> Result<Admission<'_>, E> + Send + Sync + 'static,
     ) -> Self {
         self.node.admit = Some(Box::new(move |call| hook(call).map(|call| call.added).map_err(|why| why.to_string())));
+        self
+    }
+
+    /// Adds code that runs around each call and message of another node or of a gateway. The first one is the outermost.
+    ///
+    /// An interceptor can await, for example to look a token up. It sees a call after [`authorize`](Self::authorize) and
+    /// [`admit`](Self::admit), and before its arguments are decoded or its entity is loaded. Like them, it also sees calls that
+    /// lead nowhere, so a rejected caller does not learn which actors and methods exist.
+    ///
+    /// - A stream passes once, with its call. A subscription to a live value passes when it begins. If it comes from another
+    ///   node, each of its reads passes, too.
+    /// - The calls of a gateway have their bearer token as their credential. That token does not leave this node.
+    /// - Calls within this node, timers, posts and the node's operations do not pass. **So add [`guests`](Self::guests)** if
+    ///   strangers can connect. Otherwise they could stop actors, and export entities.
+    /// - The calls that members of a cluster make for each other have no token. Let them in by their
+    ///   [`peer`](actor_core::Intercepted::peer).
+    ///
+    /// Calls that wait in an interceptor count towards the limits of their connection, and a shutdown waits for them. An
+    /// interceptor that learns of a call's end after its deadline has [`call_timeout`](Self::call_timeout) to finish.
+    ///
+    /// ```
+    /// # use actor_core::Intercepted;
+    /// # use actor_transport::Node;
+    /// let builder = Node::builder().intercept(async |mut call: Intercepted| {
+    ///     let ended = call.run().await;
+    ///     println!("{} {:?}", call.method().name(), ended.error_type());
+    ///     Ok(ended)
+    /// });
+    /// ```
+    #[must_use]
+    pub fn intercept(mut self, interceptor: impl actor_core::Interceptor) -> Self {
+        self.node.interceptors.get_or_insert_default().push(interceptor);
         self
     }
 

@@ -2,8 +2,8 @@
 
 use std::{fmt, ops::Deref, sync::OnceLock, time::SystemTime};
 
-use actor_core::{ActorRef, ActorSystem, Context, DistributedActor, ExitReason, Settings};
-use actor_wire::now_or_never;
+use actor_core::{ActorRef, ActorSystem, CallScope, Context, DistributedActor, ExitReason, Settings};
+use actor_wire::{compat, now_or_never};
 use tokio::runtime::Builder;
 
 #[cfg(feature = "entities")]
@@ -21,6 +21,7 @@ pub struct TestContext<A: DistributedActor<System = Node>> {
     /// `None` for an ordinary actor.
     key: Option<String>,
     is_new: bool,
+    user: Option<String>,
     settings: Settings,
     /// Made at the first use, when all values are provided.
     made: OnceLock<Fixture<A>>,
@@ -47,6 +48,12 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
     #[must_use]
     pub fn provide<T: Send + Sync + 'static>(self, value: T) -> Self {
         Self { settings: self.settings.provide(value), made: OnceLock::new(), ..self }
+    }
+
+    /// Makes `ctx.user()` return this name. Forgets earlier posts.
+    #[must_use]
+    pub fn with_user(self, name: impl Into<String>) -> Self {
+        Self { user: Some(name.into()), made: OnceLock::new(), ..self }
     }
 
     /// Makes `ctx.is_new()` return `false`. Forgets earlier posts.
@@ -102,10 +109,12 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
         #[cfg(not(feature = "entities"))]
         let own = None::<ActorRef<A>>;
         let id = own.as_ref().map_or_else(|| node.assign_id::<A>(), |own| *own.id());
-        let context = match &self.key {
+        let mut context = match &self.key {
             Some(key) => Context::detached(node.clone(), id, key, self.is_new),
             None => Context::detached_actor(node.clone(), id),
         };
+        let metadata = self.user.iter().map(|user| compat::metadata_link(compat::USER, user)).collect();
+        context.set_detached_scope(CallScope::from_links(metadata, None));
         Fixture { context, _own: own, _node: node, _runtime: OwnRuntime::of(runtime) }
     }
 }
@@ -113,7 +122,7 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
 /// Creates the context of an ordinary actor.
 impl<A: DistributedActor<System = Node>> Default for TestContext<A> {
     fn default() -> Self {
-        Self { key: None, is_new: true, settings: Settings::new(), made: OnceLock::new() }
+        Self { key: None, is_new: true, user: None, settings: Settings::new(), made: OnceLock::new() }
     }
 }
 

@@ -15,8 +15,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, CancelToken, EntityNames, Hold, IncomingCall, MethodInfo, MethodTypes, NodeId,
-    OnceId, SystemError,
+    __intercept::TargetName, ActorId, AnyLocal, BoxFuture, CancelToken, EntityNames, Hold, IncomingCall, MethodInfo,
+    MethodTypes, NodeId, OnceId, SystemError,
 };
 use bytes::Bytes;
 
@@ -129,6 +129,16 @@ pub(crate) trait Route: Send + Sync {
         None
     }
 
+    /// Returns the name or the key that interceptors see of the id.
+    fn name_of(&self, id: &ActorId) -> TargetName {
+        TargetName::default()
+    }
+
+    /// Returns `false` if the requests for this id may overtake each other.
+    fn keeps_order(&self, id: &ActorId) -> bool {
+        true
+    }
+
     /// Takes the route's own references out of those of an outgoing message, before the node lends the rest. The route
     /// may describe them in `names`, which is appended to the message.
     ///
@@ -219,7 +229,8 @@ pub(crate) struct ExtensionMethod {
 pub(crate) type FoundMethod = Result<ExtensionMethod, SystemError>;
 
 /// Begins a call that is authorized. Returns the token that cancels it, unless it has ended.
-pub(crate) type BeginCall = Box<dyn Fn(&Arc<PeerLink>, NodeDecoder, NodeReply, IncomingCall) -> Option<CancelToken>>;
+pub(crate) type BeginCall =
+    Arc<dyn Fn(&Arc<PeerLink>, NodeDecoder, NodeReply, IncomingCall) -> Option<CancelToken> + Send + Sync>;
 
 /// The steps of a graceful shutdown, in their order.
 #[derive(Clone, Copy)]

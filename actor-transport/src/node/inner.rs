@@ -12,8 +12,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, NodeId, OnceNumbers, Permit, Settings,
-    Statistics, SystemError, catch_panic,
+    __intercept::Interceptors, ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, NodeId,
+    OnceNumbers, Permit, Settings, Statistics, SystemError, catch_panic,
 };
 use actor_wire::OnDrop;
 use tokio::sync::{Notify, oneshot};
@@ -25,6 +25,7 @@ use super::{
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     extension::Extensions,
     guests::{Guest, Guests},
+    intercept::Intercepting,
     link::memory::Memory,
     own_logins::OwnLogins,
     runtimes::{Runtimes, before, runtime_has_ended},
@@ -43,6 +44,7 @@ pub(crate) struct NodeOptions {
     pub(crate) errors: ErrorPolicy,
     pub(crate) authorize: Option<Authorize>,
     pub(crate) admit: Option<Admit>,
+    pub(crate) interceptors: Option<Interceptors>,
     pub(crate) on_dead_letter: Option<OnDeadLetter>,
     pub(crate) connector: Connector,
 }
@@ -55,7 +57,8 @@ impl Inner {
         runtimes: Runtimes,
         extensions: Extensions,
     ) -> Arc<Self> {
-        let NodeOptions { name, limits, settings, errors, authorize, admit, on_dead_letter, connector } = options;
+        let NodeOptions { name, limits, settings, errors, authorize, admit, interceptors, on_dead_letter, connector } =
+            options;
         let kept = Arc::<KeptActors>::default();
         Arc::new(Self {
             inbound: Memory::new(limits.inbound_bytes_per_node_max),
@@ -69,6 +72,7 @@ impl Inner {
             errors,
             authorize,
             admit,
+            intercepting: Intercepting::new(interceptors),
             runtimes,
             connector,
             peers: Peers::default(),
@@ -144,6 +148,16 @@ impl Inner {
     pub(crate) fn local(&self, id: &ActorId) -> Result<AnyLocal<Node>, SystemError> {
         let actor = if id.node() == self.id { self.actors.get(id.instance()) } else { None };
         actor.ok_or_else(|| SystemError::UnknownActor { actor: id.to_string().into() })
+    }
+
+    /// Returns the error of a call to an instance number that no actor has.
+    pub(crate) fn unknown_actor(&self, instance: u64) -> SystemError {
+        SystemError::UnknownActor { actor: ActorId::new(self.id, instance).to_string().into() }
+    }
+
+    /// Returns `true` if a hook or an interceptor may refuse the calls of peers.
+    pub(crate) fn checks_calls(&self) -> bool {
+        self.authorize.is_some() || self.admit.is_some() || self.intercepting.is_used()
     }
 
     /// Returns the actor for a new reference, or `None` if it is not a local one. `protocol` and `type_name` are the

@@ -14,6 +14,7 @@ pub(crate) mod forwarder;
 pub(crate) mod guests;
 pub(crate) mod handle;
 pub(crate) mod inner;
+pub(crate) mod intercept;
 pub(crate) mod link;
 pub(crate) mod own_logins;
 #[cfg_attr(target_family = "wasm", path = "page_runtime.rs")]
@@ -51,6 +52,7 @@ use self::{
     },
     extension::Extensions,
     guests::{Guest, Guests},
+    intercept::Intercepting,
     link::{
         closing::ConnectionEnd, memory::Memory, session_order::SessionOrder, shared_session::SharedSession,
         writer_turns::WriterTurns,
@@ -129,6 +131,7 @@ pub(crate) struct Inner {
     pub(crate) errors: ErrorPolicy,
     authorize: Option<Authorize>,
     admit: Option<calls::admission::Admit>,
+    pub(crate) intercepting: Intercepting,
     pub(crate) runtimes: Runtimes,
     pub(crate) connector: Connector,
     pub(crate) peers: Peers,

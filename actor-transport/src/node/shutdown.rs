@@ -208,9 +208,10 @@ impl Inner {
         self.extensions.iter().any(|extension| extension.serves_while_leaving(self, instance, request, body))
     }
 
-    /// Waits until no link `is_busy`, and the calls and messages that were accepted have run.
+    /// Waits until no link `is_busy`, no interceptor runs, and the calls and messages that were accepted have run.
     async fn drain(self: &Arc<Self>, deadline: Instant, actors: &mut Shutdown<Node>, is_busy: fn(&PeerLink) -> bool) {
-        while now() < deadline && self.peers.links().iter().any(|link| is_busy(link)) {
+        let has_work = || self.intercepting.has_unfinished() || self.peers.links().iter().any(|link| is_busy(link));
+        while now() < deadline && has_work() {
             runtime::sleep(DRAIN_POLL).await;
         }
         actors.drain(&NodeSteps::of(self), deadline).await;
@@ -308,8 +309,13 @@ impl ShutdownSteps<Node> for NodeSteps<'_> {
         self.inner.cancel_overdue_calls();
     }
 
-    /// The hooks may have sent messages to entities, which have to be found first.
+    /// The hooks may have sent messages that have to pass interceptors, or whose entities have to be found first.
     fn after_hooks(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.inner.take_step(ShutdownStep::Save))
+        Box::pin(async {
+            while self.inner.intercepting.has_unfinished() {
+                runtime::sleep(DRAIN_POLL).await;
+            }
+            self.inner.take_step(ShutdownStep::Save).await;
+        })
     }
 }

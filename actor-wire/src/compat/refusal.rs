@@ -1,6 +1,11 @@
 //! Refusals that travel as other errors.
 
+use std::time::Duration;
+
 use crate::{NodeId, SystemError};
+
+/// What stands before and behind the pause in the refusal of a caller that has exceeded its rate.
+const TOO_MANY: (&str, &str) = ("too many calls, try again in ", " s");
 
 /// A reason to refuse a call that the calling side acts on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,6 +51,29 @@ impl Refusal {
     }
 }
 
+/// Returns the error for a caller that has exceeded its rate, and may call again after `pause`.
+#[must_use]
+pub fn too_many(pause: Duration) -> SystemError {
+    let (before, behind) = TOO_MANY;
+    let seconds = format!("{}.{:09}", pause.as_secs(), pause.subsec_nanos());
+    let seconds = seconds.trim_end_matches('0').trim_end_matches('.');
+    SystemError::Overloaded { what: format!("{before}{seconds}{behind}").into() }
+}
+
+/// Returns the pause in an error from [`too_many`].
+#[must_use]
+pub fn pause_in(error: &SystemError) -> Option<Duration> {
+    let SystemError::Overloaded { what } = error else { return None };
+    let (before, behind) = TOO_MANY;
+    let seconds = what.strip_prefix(before)?.strip_suffix(behind)?;
+    let (whole, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
+    if fraction.len() > 9 {
+        return None;
+    }
+    let nanos = format!("{fraction:0<9}").parse().ok()?;
+    Some(Duration::new(whole.parse().ok()?, nanos))
+}
+
 /// Returns the error with which a node refuses an operation that it does not have.
 ///
 /// Version 0.1.0 takes such an operation for a constructor, and all later nodes expect its error.
@@ -72,5 +100,23 @@ mod tests {
         }
         assert_eq!(Refusal::of(&SystemError::BadArguments { method: "m".into(), why: "too long".into() }), None);
         assert!(is_unknown_operation(&unknown_operation("kill", NodeId::from_bits(1))));
+    }
+
+    #[test]
+    fn a_pause_is_read_as_it_was_written() {
+        let pauses = [0, 1, 1_500_000_000, 10_000_000_000, 999_999_999].map(Duration::from_nanos);
+        for pause in pauses.into_iter().chain([Duration::MAX]) {
+            assert_eq!(pause_in(&too_many(pause)), Some(pause));
+        }
+        assert_eq!(too_many(Duration::from_millis(1500)).to_string(), "overloaded: too many calls, try again in 1.5 s");
+    }
+
+    #[test]
+    fn other_overloads_have_no_pause() {
+        let pauses = ["", "x", "-1", "1.x", "1.0000000001", "99999999999999999999"];
+        let texts = pauses.map(|pause| format!("too many calls, try again in {pause} s"));
+        for what in texts.into_iter().chain(["the mailbox is full".into()]) {
+            assert_eq!(pause_in(&SystemError::Overloaded { what: what.into() }), None);
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! What the login of a page has found.
 
-use std::{any::Any, fmt};
+use std::{any::Any, fmt, sync::Arc};
 
 /// The user of a page, as the hook of [`Pages::login`](crate::Pages::login) returns it.
 ///
@@ -12,7 +12,7 @@ use std::{any::Any, fmt};
 /// ```
 pub struct Login {
     pub(crate) user: String,
-    pub(crate) values: Vec<Box<dyn Any + Send + Sync>>,
+    pub(crate) values: Vec<Arc<dyn Any + Send + Sync>>,
 }
 
 impl Login {
@@ -27,7 +27,7 @@ impl Login {
     /// Attaches a value, which the methods that the page calls get with `ctx.try_get`. It replaces an earlier one of the same type.
     #[must_use]
     pub fn with<T: Send + Sync + 'static>(mut self, value: T) -> Self {
-        self.values.push(Box::new(value));
+        self.values.push(Arc::new(value));
         self
     }
 }

@@ -54,7 +54,13 @@ pub(crate) fn look_up_entity(link: &Arc<PeerLink>, sought: Sought, reply: Respon
     };
     let link = link.clone();
     let id = with_current_kind(&link.inner, id);
+    // The answer tells the peer that its earlier messages have reached the entity.
+    let number = Entities::of(&link.inner).existing_number(&id);
+    let calls_passed = number.and_then(|number| link.calls_passed(number..=number));
     reply.later(async move {
+        if let Some(calls_passed) = calls_passed {
+            calls_passed.await;
+        }
         let (found, _entity) = find_entity(&link, &id).await?;
         // A client may know only this member of the cluster.
         link.introduce([found.node()]);

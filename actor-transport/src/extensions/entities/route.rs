@@ -3,8 +3,9 @@
 use std::{any::TypeId, sync::Arc, task::Waker, time::Duration};
 
 use actor_core::{
-    __json::stable_hash, ActorId, AnyLocal, BoxFuture, EntityNames, Header, Hold, OnceId, SystemError,
-    calendar_distance, calendar_time,
+    __intercept::{Interceptors, TargetName},
+    __json::stable_hash,
+    ActorId, AnyLocal, BoxFuture, EntityNames, Header, Hold, OnceId, SystemError, calendar_distance, calendar_time,
 };
 use actor_entity::EntityId;
 
@@ -23,7 +24,7 @@ use crate::node::{
         here::run_here,
         passing::Passed,
         request::Request,
-        send::{Sending, failed},
+        send::{Replying, Sending, failed},
     },
     extension::{Extension, Killing, Route, StopTime},
     forwarder::{Locator, forward_call_with, forward_request},
@@ -69,6 +70,9 @@ impl Route for Entities {
             } else if request.is_one_way {
                 let entity = Self::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
                 run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request)
+            } else if Interceptors::of_call(&request.header).is_some() {
+                // A reference with interceptors never calls an entity directly.
+                call_here(node, &id, request)
             } else {
                 // The entity runs here. `arrive` lets references call it directly, and after this error the call is
                 // repeated as a local one.
@@ -81,6 +85,10 @@ impl Route for Entities {
 
     fn description(&self, id: &ActorId) -> Option<String> {
         self.id_of(id.node()).map(|id| table_name(&id))
+    }
+
+    fn name_of(&self, id: &ActorId) -> TargetName {
+        TargetName { name: None, key: self.id_of(id.node()).map(|entity| entity.key().into()) }
     }
 
     fn send_references(
@@ -139,6 +147,24 @@ impl Route for Entities {
             requests::KILL.send(&inner, entity.kind(), entity.key(), ()).await
         }))
     }
+}
+
+/// Runs an encoded call on an entity of this node. Sends it after the entity if that leaves before the call has run.
+fn call_here(node: &Node, id: &EntityId, request: Request) -> Replying {
+    arrive(&node.inner, id);
+    let entity = Entities::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
+    let request = request.keep();
+    let has_streams = request.has_streams();
+    let running = run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request.copy_for(request.target));
+    let node = node.clone();
+    Box::pin(async move {
+        match running.await {
+            Err(SystemError::WrongNode { .. }) if !has_streams && !runs_here(&node.inner, &request.target) => {
+                node.send(request.copy_for(request.target), Waker::noop()).await
+            }
+            result => result,
+        }
+    })
 }
 
 /// Returns `true` if this is the id of an entity that runs on this node at this time.

@@ -66,7 +66,9 @@ fn stop_here(entity: AnyLocal<Node>, time: StopTime) -> impl Future<Output = Res
 pub(super) fn handlers() -> [Handler; 2] {
     [
         STOP.handler(|link, instance, reply| serve(link, instance, reply, StopTime::AfterMethod)),
-        STOP_AFTER_QUEUE.handler(|link, instance, reply| serve(link, instance, reply, StopTime::AfterQueue)),
+        STOP_AFTER_QUEUE.handler(|link, instance, reply| {
+            link.in_turn(instance, move |link| serve(link, instance, reply, StopTime::AfterQueue));
+        }),
     ]
 }
 

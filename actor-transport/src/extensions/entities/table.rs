@@ -103,6 +103,11 @@ impl Entities {
         *lock(&self.numbers).entry(id.actor_id()).or_insert_with(mint)
     }
 
+    /// Returns the number of an entity, if it has one.
+    pub(crate) fn existing_number(&self, id: &EntityId) -> Option<u64> {
+        lock(&self.numbers).get(&id.actor_id()).copied()
+    }
+
     /// Forgets and returns the number of an entity that has no references left.
     pub(crate) fn forget_number(&self, id: &ActorId) -> Option<u64> {
         lock(&self.numbers).remove(id)

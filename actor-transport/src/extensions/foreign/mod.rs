@@ -50,7 +50,7 @@ impl Extension for ForeignActors {
         let Some((info, types)) = actor.methods().into_iter().find(|(info, _)| info.hash() == method.hash) else {
             return Some(Err(SystemError::UnknownMethod { method: method.name.clone() }));
         };
-        let begin: BeginCall = Box::new(move |link, decoder, mut reply, incoming| {
+        let begin: BeginCall = Arc::new(move |link, decoder, mut reply, incoming| {
             reply.found(info);
             let running = actor.call(info, decoder, reply.into(), incoming);
             let token = CancelToken::new();

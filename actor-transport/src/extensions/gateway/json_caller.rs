@@ -83,7 +83,7 @@ fn pass_on(
     let node = Node::without_guard(handler.inner.clone());
     let target = *actor.id();
     let method = handler.method;
-    let Some((_, types)) = actor.methods().into_iter().find(|(info, _)| info.hash() == method.hash()) else {
+    let Some(types) = actor.types_of(method) else {
         return Box::pin(std::future::ready(Ok(None)));
     };
     let mut arguments = NodeEncoder::default();

@@ -3,9 +3,11 @@
 use std::{fmt, sync::Arc};
 
 use actor_core::{
-    __json::JsonForms, ActorId, AnyLocal, AnyRef, IncomingCall, MethodInfo, MethodSchema, MethodTypes, SystemError,
+    __json::JsonForms, ActorId, AnyLocal, AnyRef, BoxFuture, CallError, Credential, IncomingCall, MethodInfo,
+    MethodSchema, MethodTypes, SystemError,
 };
-use actor_wire::sort_by;
+use actor_wire::{now, now_or_never, sort_by};
+use tracing::Instrument as _;
 
 use super::json_caller::{call_in_json, takes_json};
 use crate::node::{
@@ -15,6 +17,7 @@ use crate::node::{
         encoded::{Encoded, ErrorJudge, WrittenArguments},
         here::{EncodedCall, RunningCall},
     },
+    intercept::entry::{LetIn, let_in},
     system::NodeHandler,
 };
 
@@ -107,6 +110,8 @@ impl NamedActor {
     }
 
     /// Calls a method with encoded arguments. The call begins at once. Dropping the future cancels it.
+    ///
+    /// It passes the node's [interceptors](crate::NodeBuilder::intercept), without a credential.
     pub fn call(
         &self,
         method: &'static MethodInfo,
@@ -114,12 +119,105 @@ impl NamedActor {
         written: Option<WrittenArguments>,
         call: IncomingCall,
     ) -> EncodedCall {
-        self.call_with(method, arguments, written, call, None, None)
+        if !self.has_interceptors() {
+            return self.call_with(method, arguments, written, call, None, None);
+        }
+        let actor = self.clone();
+        let (mut encoded, mut handler) = EncodedCall::new(&self.inner, method);
+        let mut running: BoxFuture<'static, ()> = Box::pin(async move {
+            let length = arguments.body.len();
+            let begin = |call, _: Option<&str>| actor.begin_call(method, arguments, written, call, None, None);
+            handler.send(actor.call_intercepted(method, length, call, None, begin).await);
+        });
+        if now_or_never(running.as_mut()).is_none() {
+            encoded.running = Some(RunningCall::Elsewhere(running));
+        }
+        encoded
     }
 
-    /// Calls a method like [`call`](Self::call). With `json`, arguments, results and items are the pieces of JSON.
+    /// Returns `true` if calls have to pass the node's interceptors.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_interceptors(&self) -> bool {
+        self.inner.intercepting.is_used()
+    }
+
+    /// Takes a call through the node's interceptors, with `token` as its credential. `length` is that of its arguments.
+    ///
+    /// `begin` makes the call with [`begin_call`](Self::begin_call) once they have let it in. It also gets the user whom they have named.
+    #[doc(hidden)]
+    pub async fn call_intercepted(
+        &self,
+        method: &'static MethodInfo,
+        length: usize,
+        mut call: IncomingCall,
+        token: Option<&str>,
+        begin: impl FnOnce(IncomingCall, Option<&str>) -> EncodedCall,
+    ) -> Result<Encoded, CallError<Encoded>> {
+        let repeat = call.repeat.take();
+        let once = call.once.take();
+        let LetIn { header, user, span, observer, .. } = self.let_in(method, length, call, token).await?;
+        let mut call = IncomingCall::of(header);
+        // The time of the interceptors counts.
+        if let Some(deadline) = call.deadline {
+            call.timeout = deadline.saturating_duration_since(now());
+        }
+        call.repeat = repeat;
+        call.once = once;
+        let result = async { begin(call, user.as_deref()).await }.instrument(span).await;
+        match &result {
+            Ok(_) | Err(CallError::Actor(_)) => observer.replied(result.is_err()),
+            Err(CallError::System(error)) => observer.failed(error),
+        }
+        result
+    }
+
+    /// Waits until the node's interceptors let a call or a subscription in. `token` is its credential.
+    #[doc(hidden)]
+    pub async fn let_in(
+        &self,
+        method: &'static MethodInfo,
+        length: usize,
+        call: IncomingCall,
+        token: Option<&str>,
+    ) -> Result<LetIn, SystemError> {
+        if self.inner.stage() != NodeStage::Running {
+            return Err(SystemError::ShuttingDown);
+        }
+        let mut header = call.into_header();
+        header.with_rare(|rare| rare.credential = token.map(Credential::new));
+        let_in(&self.inner, self.inner.served_call(self.id, method, self.types_of(method), length), header).await
+    }
+
+    fn types_of(&self, method: &MethodInfo) -> Option<MethodTypes> {
+        match &self.target {
+            Target::Local(actor) => actor.method_and_types(method.hash()).map(|(_, types)| types),
+            Target::Reference(actor) => actor.types_of(method),
+        }
+    }
+
+    /// Calls a method like [`call`](Self::call), but without the interceptors. With `json`, arguments, results and items are the pieces of JSON.
     #[doc(hidden)]
     pub fn call_with(
+        &self,
+        method: &'static MethodInfo,
+        arguments: Encoded,
+        written: Option<WrittenArguments>,
+        call: IncomingCall,
+        json: Option<&'static JsonForms>,
+        judge: Option<ErrorJudge>,
+    ) -> EncodedCall {
+        if self.inner.stage() == NodeStage::Running {
+            return self.begin_call(method, arguments, written, call, json, judge);
+        }
+        let (encoded, handler) = EncodedCall::new(&self.inner, method);
+        handler.on_failure(SystemError::ShuttingDown);
+        encoded
+    }
+
+    /// Does what [`call_with`](Self::call_with) does, for a call that the node has accepted. So it also runs during a shutdown.
+    #[doc(hidden)]
+    pub fn begin_call(
         &self,
         method: &'static MethodInfo,
         arguments: Encoded,
@@ -132,13 +230,10 @@ impl NamedActor {
         handler.is_json = json.is_some();
         handler.wants_names = self.wants_names;
         handler.judge = judge.map(Box::new);
-        if self.inner.stage() != NodeStage::Running {
-            handler.on_failure(SystemError::ShuttingDown);
-            return encoded;
-        }
         // Where possible, the JSON is passed on as it is, and only the actor's own node decodes it.
         if let Target::Reference(actor) = &self.target
             && let Some(forms) = json
+            && !actor.has_interceptors()
             && takes_json(&self.inner, (&self.id, method), &arguments, &call)
         {
             let passing = call_in_json(actor.clone(), arguments.body, call, forms, handler);

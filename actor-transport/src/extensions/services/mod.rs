@@ -11,7 +11,9 @@ mod search;
 
 use std::{any::TypeId, sync::Arc, task::Waker, time::Duration};
 
-use actor_core::{ActorId, AnyLocal, BoxFuture, EntityNames, Hold, NameTable, NodeId, SystemError};
+use actor_core::{
+    __intercept::TargetName, ActorId, AnyLocal, BoxFuture, EntityNames, Hold, NameTable, NodeId, SystemError,
+};
 use actor_wire::runtime::sleep;
 
 use self::{
@@ -186,6 +188,14 @@ impl Route for Services {
 
     fn description(&self, id: &ActorId) -> Option<String> {
         Some(self.get(id)?.role().description())
+    }
+
+    fn name_of(&self, id: &ActorId) -> TargetName {
+        TargetName { name: self.get(id).map(|shared| shared.role().name.clone()), key: None }
+    }
+
+    fn keeps_order(&self, id: &ActorId) -> bool {
+        !is_of_replicas(id)
     }
 
     /// Takes the services out of `references`, because they are not lent. A peer that reads names gets their

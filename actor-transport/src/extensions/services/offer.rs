@@ -56,7 +56,11 @@ fn leave(link: &Arc<PeerLink>, number: u64, reply: Responder<()>) {
     }
     // A caller that needs the effect of a call awaits its reply, so calls only have to begin. Messages have to end.
     let has_messages = link.serves_casts();
+    let calls_passed = link.calls_passed(number..=number);
     reply.later(async move {
+        if let Some(calls_passed) = calls_passed {
+            calls_passed.await;
+        }
         if has_messages {
             actor.next_turn().await;
         } else {

@@ -54,7 +54,7 @@ impl Extension for Spawning {
         Some(constructors.find(inner.id, method).map(|constructor| ExtensionMethod {
             info: constructor.entry.info(),
             types: constructor.entry.types(),
-            begin: Box::new(move |link, decoder, reply, call| construct(link, &constructor, decoder, reply, call)),
+            begin: Arc::new(move |link, decoder, reply, call| construct(link, &constructor, decoder, reply, call)),
         }))
     }
 

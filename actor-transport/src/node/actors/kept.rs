@@ -181,6 +181,12 @@ impl KeptActors {
         lock(&self.table).numbered.get(&number).cloned()
     }
 
+    /// Returns the name for which an instance number stands, or else the first name of the actor with that number.
+    pub(crate) fn name_of(&self, instance: u64) -> Option<String> {
+        let table = lock(&self.table);
+        table.numbered.get(&instance).or_else(|| table.actors.get(&instance)?.names.first()).cloned()
+    }
+
     /// Returns the actor that has the name with this number.
     pub(crate) fn by_name_number(&self, number: u64) -> Option<AnyLocal<Node>> {
         let table = lock(&self.table);

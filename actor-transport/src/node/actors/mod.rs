@@ -36,7 +36,9 @@ impl Extension for SharedActors {
         let own = [
             LOOK_UP.handler(lookup::serve),
             STOP.handler(signals::stop),
-            STOP_AFTER_QUEUE.handler(signals::stop_after_queue),
+            STOP_AFTER_QUEUE.handler(|link, instance, reply| {
+                link.in_turn(instance, move |link| signals::stop_after_queue(link, instance, reply));
+            }),
             KILL.handler(signals::serve_kill),
             LINK.handler(signals::link_signal),
         ];

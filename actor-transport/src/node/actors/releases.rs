@@ -8,7 +8,7 @@ use actor_wire::runtime;
 use super::{held::Tallies, lent::ReferenceCounts, tally::Tally};
 use crate::node::{
     Inner, PeerLink,
-    calls::operation::{Handler, Needs, Operation, Payload, Permission},
+    calls::operation::{Handler, Needs, Operation, Payload, Permission, Responder},
     guests::loans::confirm_release,
 };
 
@@ -84,12 +84,30 @@ pub(super) fn is_release(name: &str) -> bool {
 /// Returns the handlers for a peer's reports.
 pub(super) fn operations() -> [Handler; 2] {
     [
-        RELEASE.handler(|link, released, reply| reply.send(serve(&RELEASE, link, released, &Tally::subtract))),
+        RELEASE.handler(|link, released, reply| {
+            after_calls(link, reply, |link| serve(&RELEASE, link, released, &Tally::subtract));
+        }),
         RELEASE_EARLIER.handler(|link, released, reply| {
-            let subtract = |tally: &mut Tally, count| tally.subtract_before(link.number, count);
-            reply.send(serve(&RELEASE_EARLIER, link, released, &subtract));
+            after_calls(link, reply, |link| {
+                let subtract = |tally: &mut Tally, count| tally.subtract_before(link.number, count);
+                serve(&RELEASE_EARLIER, link, released, &subtract)
+            });
         }),
     ]
+}
+
+/// Serves a report once the peer's earlier calls have left the interceptors. Their arguments may refer to the released actors.
+fn after_calls(
+    link: &Arc<PeerLink>,
+    reply: Responder<()>,
+    serve: impl FnOnce(&Arc<PeerLink>) -> Result<(), SystemError> + Send + 'static,
+) {
+    let Some(calls_passed) = link.calls_passed(0..=u64::MAX) else { return reply.send(serve(link)) };
+    let link = link.clone();
+    reply.later(async move {
+        calls_passed.await;
+        serve(&link)
+    });
 }
 
 fn serve(

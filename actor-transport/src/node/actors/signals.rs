@@ -46,6 +46,23 @@ type StopRefusal = BoxFuture<'static, NetworkError>;
 ///
 /// For an actor of a peer, the result fails if the peer refuses, and otherwise never completes.
 pub(crate) fn request(node: &Node, target: &ActorId, time: StopTime) -> BoxFuture<'static, Result<(), SystemError>> {
+    let waiting = match time {
+        StopTime::AfterMethod => None,
+        StopTime::AfterQueue => node.inner.calls_left(*target),
+    };
+    let Some(calls_left) = waiting else { return request_now(node, target, time) };
+    let (sender, receiver) = oneshot::channel();
+    let handle = node.clone();
+    let target = *target;
+    node.inner.runtimes.run(Box::pin(async move {
+        calls_left.await;
+        drop(sender.send(request_now(&handle, &target, time)));
+    }));
+    Box::pin(async { receiver.await.map_err(|_| SystemError::ShuttingDown)?.await })
+}
+
+/// Does what `request` does, without waiting for calls that are in the interceptors of their references.
+fn request_now(node: &Node, target: &ActorId, time: StopTime) -> BoxFuture<'static, Result<(), SystemError>> {
     let inner = &node.inner;
     if let Some(stopping) = inner.extensions.route(target).and_then(|route| route.stop(inner, target, time)) {
         return detach(inner, Ok(stopping));
@@ -152,7 +169,7 @@ pub(crate) fn stop(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>) {
     reply.send(Ok(()));
 }
 
-/// Serves a peer's `STOP_AFTER_QUEUE`. An unknown actor is no error.
+/// Serves a peer's `STOP_AFTER_QUEUE` whose turn has come. An unknown actor is no error.
 pub(crate) fn stop_after_queue(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
         actor.stop_after_queue();

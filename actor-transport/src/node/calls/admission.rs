@@ -1,6 +1,6 @@
 //! The hook that admits the calls of peers.
 
-use std::{any::Any, fmt};
+use std::{any::Any, fmt, sync::Arc};
 
 use actor_core::{
     __macro::MethodParts, CallScope, Credential, Header, MethodInfo, SystemError, catch_panic, find_instance_method,
@@ -71,7 +71,8 @@ impl<'a> Admission<'a> {
         self.method
     }
 
-    /// Returns what the caller has passed to [`ActorRef::with_credential`](actor_core::ActorRef::with_credential).
+    /// Returns what the caller has passed to [`ActorRef::with_credential`](actor_core::ActorRef::with_credential), or what
+    /// an interceptor of its reference has set.
     #[must_use]
     pub fn credential(&self) -> Option<&'a str> {
         self.credential
@@ -111,7 +112,7 @@ impl<'a> Admission<'a> {
     /// Attaches a value, which the method gets with `ctx.get`. The methods that it calls do not get it.
     #[must_use]
     pub fn with(mut self, value: impl Any + Send + Sync) -> Self {
-        self.added.values.push(Box::new(value));
+        self.added.values.push(Arc::new(value));
         self
     }
 }
@@ -130,29 +131,40 @@ impl fmt::Debug for Admission<'_> {
 pub(super) fn admit_call(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
     link.may_call(method)?;
     // Without a hook or an idempotency key, the scope of the connection is all that the call needs.
-    if link.inner.admit.is_some() || call.rare.is_some() { complete(link, method, call) } else { Ok(()) }
+    if link.inner.admit.is_some() || call.rare.is_some() { complete(link, method, call).map(drop) } else { Ok(()) }
 }
 
-/// Asks the `admit` hook about a call, and adds what it returns to the caller's scope.
+/// Checks a subscription to a live method like a call of it. Returns the user whom the hook has named.
+pub(crate) fn admit_subscription(
+    link: &PeerLink,
+    method: &MethodInfo,
+    request: &mut Header,
+) -> Result<Option<String>, SystemError> {
+    link.may_call(method)?;
+    complete(link, method, request)
+}
+
+/// Asks the `admit` hook about a call, and adds what it returns to the caller's scope. Returns the user whom it names.
 #[inline(never)]
-fn complete(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
+fn complete(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<Option<String>, SystemError> {
     let credential = call.rare.as_ref().and_then(|rare| rare.credential.as_ref());
     let Admitted { user, values } = ask(link, method, credential.map(Credential::reveal), call.parent.as_ref())?;
     if !values.is_empty() {
         call.parent = call.parent.as_ref().map(|caller| caller.with_peer_values(values));
     }
-    link.set_user(call, user.as_deref())
+    link.set_user(call, user.as_deref())?;
+    Ok(user)
 }
 
 /// Asks the hooks about a call whose actor, method or constructor was not found. A refusal has the usual text, so it
-/// does not show the peer what exists.
+/// does not show the peer what exists. Returns the method that they have seen.
 #[cold]
 pub(super) fn admit_unknown(
     link: &PeerLink,
     name: &str,
     constructs: bool,
     call: &mut Header,
-) -> Result<(), SystemError> {
+) -> Result<&'static MethodInfo, SystemError> {
     // A hook that allows some methods must see the real one, or its caller would not learn that the actor has moved.
     // An instance of a generic protocol that was never used here is listed only without its generic arguments.
     let listed = match (name.split_once('<'), name.rsplit_once(">::")) {
@@ -163,7 +175,8 @@ pub(super) fn admit_unknown(
     };
     let known = listed.or_else(|| MethodInfo::find(name)).filter(|method| method.constructs() == constructs);
     let method = known.unwrap_or(if constructs { &UNKNOWN_CONSTRUCTOR } else { &UNKNOWN_METHOD });
-    admit_call(link, method, call).map_err(|refusal| renamed(refusal, method, name))
+    admit_call(link, method, call).map_err(|refusal| renamed(refusal, method, name))?;
+    Ok(method)
 }
 
 /// Replaces the name of the method in a refusal, so that the peer does not learn which one the hook has seen.

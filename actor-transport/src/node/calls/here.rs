@@ -8,7 +8,9 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_core::{AnyLocal, BoxFuture, CallError, CancelToken, Header, Incoming, MethodInfo, Outcome, SystemError};
+use actor_core::{
+    AnyLocal, BoxFuture, CallError, CancelToken, Header, Incoming, MethodInfo, OnceId, OnceReply, Outcome, SystemError,
+};
 use actor_wire::{OnDrop, compat::Refusal, now, now_or_never};
 use tokio::sync::oneshot;
 
@@ -36,6 +38,14 @@ pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemE
         let times = header.times();
         let Encoded { body, streams, actors: _alive, .. } = Encoded::departing(arguments.body, arguments.references);
         let decoder = NodeDecoder::new(body, streams, inner.decode_context());
+        if let Some(id) = header.rare.as_ref().and_then(|rare| rare.once)
+            && actor.is_stored()
+        {
+            let (once, result) = stored_reply(id);
+            let handler = NodeHandler::Recorded(method, once.clone());
+            actor.serve(method, decoder, handler, Incoming { header, inline: false, once: Some(once) });
+            return await_result(&inner, &times, result).await;
+        }
         let incoming = Incoming { header, inline: false, once: None };
         let execute = |handler| actor.serve(method, decoder, NodeHandler::Encoded(handler), incoming);
         if is_one_way {
@@ -49,6 +59,18 @@ pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemE
         drop(actor);
         await_result(&inner, &times, call).await
     })
+}
+
+/// Returns the reply to a call that is to take effect once, and the future of its result, which the entity stores first.
+fn stored_reply(id: OnceId) -> (Arc<OnceReply>, impl Future<Output = EncodedResult>) {
+    let (sender, stored) = oneshot::channel();
+    let once = OnceReply::new(id, move |result| drop(sender.send(result)));
+    let result = async move {
+        let (is_value, body) = OnceReply::split(stored.await.unwrap_or(Err(SystemError::Cancelled))?);
+        let encoded = Encoded::new(body, Vec::new());
+        if is_value { Ok(encoded) } else { Err(CallError::Actor(encoded)) }
+    };
+    (once, result)
 }
 
 /// Waits until a message has room in the mailbox. Takes it back at its deadline, or if the future is dropped.

@@ -3,6 +3,7 @@
 pub(crate) mod admission;
 pub(crate) mod any_value;
 pub(crate) mod arguments;
+pub(crate) mod begin;
 pub(crate) mod callee_versions;
 pub(crate) mod encoded;
 pub(crate) mod encoded_reply;

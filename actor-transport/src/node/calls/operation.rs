@@ -144,7 +144,9 @@ impl<A: Payload, R: Payload> Operation<A, R> {
         &'static self,
         serve: impl Fn(&Arc<PeerLink>, A, Responder<R>) + Send + Sync + 'static,
     ) -> Handler {
-        let serve = Box::new(move |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match self.read(link, body) {
+        let serve = Box::new(move |link: &Arc<PeerLink>, body: &Bytes, _: ReadHeader<'_>, reply: NodeReply| match self
+            .read(link, body)
+        {
             Ok(arguments) => serve(link, arguments, Responder(reply, PhantomData)),
             Err(error) => reply.fail(error),
         });
@@ -218,8 +220,11 @@ impl<R: Payload> Future for Asking<R> {
 pub(crate) struct Handler {
     pub(crate) name: &'static str,
     #[allow(clippy::type_complexity, reason = "an alias would be used once")]
-    pub(crate) serve: Box<dyn Fn(&Arc<PeerLink>, &Bytes, NodeReply) + Send + Sync>,
+    pub(crate) serve: Box<dyn Fn(&Arc<PeerLink>, &Bytes, ReadHeader<'_>, NodeReply) + Send + Sync>,
 }
+
+/// Decodes the header of a request, which few operations need.
+pub(crate) type ReadHeader<'a> = &'a dyn Fn() -> Result<Header, SystemError>;
 
 /// Answers one request. If it is dropped without an answer, the request fails.
 pub(crate) struct Responder<R>(NodeReply, PhantomData<fn(R)>);

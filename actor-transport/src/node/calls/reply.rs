@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use actor_core::{
-    ActorId, CallSide, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType, MethodInfo, OnceId, OnceReply, Outcome,
-    Postcard, ResultHandler, SystemError,
+    __intercept::Observer, ActorId, CallSide, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType, MethodInfo,
+    OnceId, OnceReply, Outcome, Postcard, ResultHandler, SystemError,
 };
 use bytes::Bytes;
 
@@ -35,6 +35,8 @@ pub struct NodeReply {
     method: Arc<RemoteMethod>,
     /// The method as this node knows it, once it was found.
     info: Option<&'static MethodInfo>,
+    /// Set if interceptors wait for the end of the call.
+    observer: Option<Observer>,
     answered: bool,
 }
 
@@ -44,12 +46,17 @@ impl NodeReply {
         if matches!(kind, InboundKind::Cast(_)) {
             link.cast_begun();
         }
-        Self { link, kind, instance, method, info: None, answered: false }
+        Self { link, kind, instance, method, info: None, observer: None, answered: false }
     }
 
     /// Sets the method as this node knows it.
     pub(crate) fn found(&mut self, info: &'static MethodInfo) {
         self.info = Some(info);
+    }
+
+    /// Has the end of the call reported to its interceptors.
+    pub(crate) fn observe(&mut self, observer: Observer) {
+        self.observer = Some(observer);
     }
 
     /// Counts a call of an actor's method that has failed.
@@ -86,7 +93,7 @@ impl NodeReply {
         let method = self.method.clone();
         // A second `NodeReply` takes over the peer's call. `Cast(None)` is only a placeholder until `once` exists.
         let kind = std::mem::replace(&mut self.kind, InboundKind::Cast(None));
-        let to_peer = Self { link, kind, method, ..*self };
+        let to_peer = Self { link, kind, method, observer: self.observer.take(), ..*self };
         let once = OnceReply::new(id, move |result| match result {
             Ok(result) => to_peer.send_recorded(result),
             Err(error) => to_peer.fail(error),
@@ -129,6 +136,7 @@ impl NodeReply {
     /// Answers with the value that `encode` writes: the result, or the method's own error if `thrown` is set.
     pub(crate) fn answer(&mut self, thrown: bool, encode: impl FnOnce(&mut EncodeBuffer) -> Result<(), CodecError>) {
         if matches!(self.kind, InboundKind::Cast(_)) {
+            self.report(Ok(thrown));
             return self.done();
         }
         let mut buffer = EncodeBuffer::new();
@@ -160,6 +168,7 @@ impl NodeReply {
         // Set this first: if the code below panics, the drop must not answer again.
         self.answered = true;
         self.count_failure(ErrorType::of(&error), &|| error.to_string());
+        let observed = self.observer.take().map(|observer| (observer, error.clone()));
         let error = self.link.inner.without_panic_text(error);
         match &self.kind {
             &InboundKind::Call(key) => {
@@ -183,6 +192,9 @@ impl NodeReply {
                 self.done();
             }
         }
+        if let Some((observer, error)) = observed {
+            observer.failed(&error);
+        }
     }
 
     /// Sends an encoded result, or passes it to the `OnceReply`. The caller gets an error instead if the result is too long,
@@ -201,17 +213,19 @@ impl NodeReply {
         };
         self.link.no_longer_running(key);
         let is_slow_to_drop = body.has_many_parts();
+        let mut failure = None;
         let is_taken = self.link.with_reply(|session| {
             body.fit(session.reads(), session.agreed().message_length_max);
             let length = body.len() as u64;
             let limit = self.link.room_for_reply(session, body.len());
             if length > limit {
-                return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));
+                let error = failure.insert(SystemError::ReplyTooLarge { length, limit });
+                return session.reply(key, Reply::System(error.clone()));
             }
             if let Err(error) = session.check_readable(body) {
                 let why = format!("it could not be encoded: {error}").into();
-                let error = SystemError::BadReply { method: self.method.name.clone(), why };
-                return session.reply(key, Reply::System(error));
+                let error = failure.insert(SystemError::BadReply { method: self.method.name.clone(), why });
+                return session.reply(key, Reply::System(error.clone()));
             }
             session.reply_with(key, thrown, body)
         });
@@ -219,6 +233,17 @@ impl NodeReply {
             self.link.inner.statistics.late_reply();
         } else if is_slow_to_drop {
             self.link.send_reply_early();
+        }
+        self.report(failure.as_ref().map_or(Ok(thrown), Err));
+    }
+
+    /// Tells the interceptors how the call has ended. `Ok(true)` stands for the method's own error.
+    #[inline]
+    fn report(&mut self, end: Result<bool, &SystemError>) {
+        let Some(observer) = self.observer.take() else { return };
+        match end {
+            Ok(is_thrown) => observer.replied(is_thrown),
+            Err(error) => observer.failed(error),
         }
     }
 
@@ -261,6 +286,8 @@ impl ResultHandler for NodeReply {
     }
 
     fn on_forwarded(mut self) {
+        let is_thrown = false;
+        self.report(Ok(is_thrown));
         self.done();
     }
 }

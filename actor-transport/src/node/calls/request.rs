@@ -25,6 +25,8 @@ pub(crate) struct Request<A = NodeEncoder> {
     pub(crate) is_new: bool,
     /// `true` if a forwarder may send the request again. It then counts the call's failure, once that is final.
     pub(crate) is_attempt: bool,
+    /// `true` if the request comes from the interceptors of its reference. It keeps the login that it had before them.
+    pub(crate) is_intercepted: bool,
     pub(crate) login: RequestLogin,
 }
 
@@ -69,6 +71,7 @@ impl Request {
             is_one_way: false,
             is_new: false,
             is_attempt: false,
+            is_intercepted: false,
             login: RequestLogin::Present,
         }
     }
@@ -81,10 +84,21 @@ impl Request {
     /// Returns a request that can be sent several times.
     #[inline(always)]
     pub(crate) fn keep(self) -> Request<KeptArguments> {
-        let Self { target, method, types, header, arguments, is_one_way, login, .. } = self;
+        let Self { target, method, types, header, arguments, is_one_way, is_intercepted, login, .. } = self;
         let references = arguments.references.map(KeptReferences::new);
         let arguments = KeptArguments { body: arguments.body.keep(), references };
-        Request { target, method, types, header, arguments, is_one_way, is_new: false, is_attempt: true, login }
+        Request {
+            target,
+            method,
+            types,
+            header,
+            arguments,
+            is_one_way,
+            is_new: false,
+            is_attempt: true,
+            is_intercepted,
+            login,
+        }
     }
 }
 
@@ -99,11 +113,22 @@ impl Request<KeptArguments> {
     /// Returns a copy for one attempt. The first one takes the streams, so a request with streams cannot be repeated.
     #[inline(always)]
     pub(crate) fn copy_for(&self, target: ActorId) -> Request {
-        let Self { method, types, is_one_way, is_new, is_attempt, login, .. } = *self;
+        let Self { method, types, is_one_way, is_new, is_attempt, is_intercepted, login, .. } = *self;
         let KeptArguments { body, references } = &self.arguments;
         let references = references.as_deref().and_then(KeptReferences::copy);
         let arguments = NodeEncoder { body: body.copy(), references, failed: None };
-        Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new, is_attempt, login }
+        Request {
+            target,
+            method,
+            types,
+            header: self.header.clone(),
+            arguments,
+            is_one_way,
+            is_new,
+            is_attempt,
+            is_intercepted,
+            login,
+        }
     }
 
     pub(crate) fn has_streams(&self) -> bool {

@@ -8,8 +8,8 @@ use std::{
 };
 
 use actor_core::{
-    AnyResult, Awaited, AwaitedResult, BoxFuture, CallSide, CodecError, ErrorType, Header, MethodInfo, NodeId, Outcome,
-    SystemError, catch_panic,
+    __intercept::Interceptors, AnyResult, Awaited, AwaitedResult, BoxFuture, CallSide, CodecError, ErrorType, Header,
+    MethodInfo, NameTable, NodeId, Outcome, SystemError, catch_panic,
 };
 use actor_wire::{IN_PAGE, compat::Refusal, now};
 use bytes::Bytes;
@@ -25,6 +25,7 @@ use crate::{
     node::{
         Inner, Node, PeerLink,
         forwarder::Forwarded,
+        intercept::outgoing,
         own_logins::{Stamp, login_ended, succession::Reached},
         runtimes::before,
         streams::remote::{end_with_call, is_stream_list},
@@ -40,8 +41,11 @@ impl Node {
     pub(crate) fn send(&self, mut request: Request, waker: &Waker) -> Sending {
         let inner = &self.inner;
         let target = request.target;
-        if !request.is_attempt {
+        if !request.is_attempt && !request.is_intercepted {
             request.login = RequestLogin::Stamped(inner.own_logins.stamp_of(&request.header));
+            if let Some(interceptors) = Interceptors::of_call(&request.header) {
+                return Sending::Later(outgoing::send(self.clone(), interceptors, request));
+            }
         }
         if self.known_link(target.node()).is_none() {
             if let Some(route) = inner.extensions.route(&target) {
@@ -338,7 +342,16 @@ fn decode_own(
     let (Ok(encoded) | Err(encoded)) = encoded;
     let Encoded { body, streams, actors: _alive, .. } = encoded;
     let mut streams: Vec<_> = streams.into_iter().map(Some).collect();
-    decode_here(&mut streams, &context, || decode(body, |body| result.decode(is_value, body, &context)))
+    // A stored result is followed by the names of its entities.
+    let names = NameTable::at_end_of(&body);
+    let decode_named = |body: &mut Bytes| {
+        NameTable::scope(names.as_ref(), || result.decode(is_value, body, &context))?;
+        if names.as_ref().is_some_and(|names| names.bytes().len() == body.len()) {
+            body.clear();
+        }
+        Ok(())
+    };
+    decode_here(&mut streams, &context, || decode(body, decode_named))
 }
 
 /// Decodes a reply. No bytes may be left over, except a list of streams after its last value.

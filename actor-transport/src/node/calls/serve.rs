@@ -2,34 +2,26 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{
-    ActorId, AnyLocal, CancelToken, DeadLetter, Header, Incoming, IncomingCall, MethodInfo, MethodTypes, SystemError,
-    TraceParent,
-};
-use actor_wire::{
-    IN_PAGE, Instant, Terminated,
-    compat::{Refusal, unknown_operation},
-    now, sort_by,
-};
+use actor_core::{ActorId, CancelToken, DeadLetter, Header, MethodInfo, MethodTypes, SystemError, TraceParent};
+use actor_wire::{Instant, Terminated, compat::unknown_operation, now, sort_by};
 
 use super::{
     admission::{admit_call, admit_unknown},
-    arguments::NodeDecoder,
-    encoded::WrittenArguments,
-    json,
+    begin::{CallTarget, CalledMethod, begin},
     operation::{NODE_INSTANCE, OPERATION_PREFIX},
     reply::{InboundKind, NodeReply},
-    serving::{ArrivedCall, LONG_ARGUMENTS, PeerRequests},
+    serving::{ArrivedCall, PeerRequests},
 };
 use crate::{
     node::{
-        Inner, Node, NodeStage, PeerLink,
+        Inner, NodeStage, PeerLink,
         actors::watch::serve_watch,
-        extension::{BeginCall, ExtensionMethod, FoundMethod},
+        extension::{ExtensionMethod, FoundMethod},
+        intercept::served::intercept,
         link::{reader_state::ReaderState, takeover},
         runtimes::block_in_place,
     },
-    protocol::{CloseReason, Event, InboundCall, InboundKey, RemoteMethod},
+    protocol::{Ancestry, CloseReason, Event, InboundCall, InboundKey, RemoteMethod},
 };
 
 /// A method that keeps a reader's thread for this long is reported.
@@ -155,21 +147,13 @@ impl ReaderTurn<'_> {
         if instance == NODE_INSTANCE
             && let Some(operation) = self.inner.extensions.operation(&reply.method().name)
         {
-            return (operation.serve)(self.link, &body, reply);
+            let header = || read_header(self.link, arrived, remaining, ancestry.as_deref());
+            return (operation.serve)(self.link, &body, &header, reply);
         }
-        let mut header = Header::begun(arrived, remaining);
-        header.parent = self.link.caller().cloned();
-        if let Some(ancestry) = ancestry {
-            let trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes);
-            let decoded =
-                header.decode_chain(&ancestry.chain, trace, |links, rare| self.link.correct_claims(links, rare));
-            if let Err(why) = decoded {
-                let method = "the chain of calls".into();
-                let why = why.to_string().into();
-                return reply.fail(SystemError::BadArguments { method, why });
-            }
+        match read_header(self.link, arrived, remaining, ancestry.as_deref()) {
+            Ok(header) => self.run(ArrivedCall { instance, header, body, reply, inline, admitted_as: None }),
+            Err(error) => reply.fail(error),
         }
-        self.run(ArrivedCall { instance, header, body, reply, inline, is_admitted: false });
     }
 
     /// Finds the actor and the method of a call, and runs it. The call waits if the peer has to send its version of the
@@ -178,29 +162,41 @@ impl ReaderTurn<'_> {
     fn run(&mut self, mut call: ArrivedCall) {
         let Some(reader) = &mut self.reader else { return };
         let prepared = prepare(self.link, &mut reader.serving, &mut self.last, &mut call);
+        let is_intercepted = self.inner.intercepting.is_used();
         match (prepared, &self.last) {
+            (Ok(()), Some(callee)) if is_intercepted => {
+                execute_intercepted(self.link, &mut self.reader, callee.info, Ok(callee.clone()), call);
+            }
             (Ok(()), Some(callee)) => execute(self.link, &mut self.reader, callee, call),
             (Ok(()), None) => reader.serving.waiting = Some(call),
-            (Err(error), _) => call.reply.fail(error),
+            (Err(error), _) => match call.admitted_as {
+                Some(method) if is_intercepted => {
+                    execute_intercepted(self.link, &mut self.reader, method, Err(error), call)
+                }
+                _ => call.reply.fail(error),
+            },
         }
     }
 }
 
-/// A method that the peer has called.
-struct CalledMethod {
-    instance: u64,
-    target: CallTarget,
-    method: Arc<RemoteMethod>,
-    info: &'static MethodInfo,
-    types: MethodTypes,
-    /// How the peer writes the arguments, if it has another version of the method.
-    written: Option<WrittenArguments>,
-}
-
-/// The target of a call: an actor, or an extension if no actor has the instance number.
-enum CallTarget {
-    Actor(AnyLocal<Node>),
-    Extension(BeginCall),
+/// Returns the header of a peer's request, without what the peer must not claim.
+#[inline(always)]
+fn read_header(
+    link: &PeerLink,
+    arrived: Instant,
+    remaining: Duration,
+    ancestry: Option<&Ancestry>,
+) -> Result<Header, SystemError> {
+    let mut header = Header::begun(arrived, remaining);
+    header.parent = link.caller().cloned();
+    if let Some(ancestry) = ancestry {
+        let trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes);
+        let decoded = header.decode_chain(&ancestry.chain, trace, |links, rare| link.correct_claims(links, rare));
+        if let Err(why) = decoded {
+            return Err(SystemError::BadArguments { method: "the chain of calls".into(), why: why.to_string().into() });
+        }
+    }
+    Ok(header)
 }
 
 /// Finds the method of a call, asks the hooks, and compares the versions of the method.
@@ -217,7 +213,7 @@ fn prepare(
 ) -> Result<(), SystemError> {
     let instance = call.instance;
     let method = call.reply.method();
-    let is_admitted = call.is_admitted;
+    let is_admitted = call.admitted_as.is_some();
     let mut admit = |info| if is_admitted { Ok(()) } else { admit_call(link, info, &mut call.header) };
     if let Some(last) = callee.as_ref()
         && last.instance == instance
@@ -231,9 +227,12 @@ fn prepare(
         Err(error) => return Err(refusal_of_unknown(link, call).unwrap_or(error)),
     };
     admit(info)?;
-    call.is_admitted = true;
-    let written = serving.compare(method, info, types)?;
-    *callee = written.map(|written| CalledMethod { instance, target, method: method.clone(), info, types, written });
+    call.admitted_as = Some(info);
+    let is_other_version = || method.structure != 0 && method.structure != types.structure(&link.context);
+    let is_compared = !(link.inner.intercepting.is_used() && is_other_version());
+    let written = if is_compared { serving.compare(method, info, types)? } else { Some(None) };
+    let method = method.clone();
+    *callee = written.map(|written| CalledMethod { instance, target, method, info, types, written, is_compared });
     Ok(())
 }
 
@@ -242,12 +241,17 @@ fn prepare(
 fn refusal_of_unknown(link: &PeerLink, call: &mut ArrivedCall) -> Option<SystemError> {
     let name = &call.reply.method().name;
     let is_for_node = call.instance == NODE_INSTANCE;
-    let refusal = admit_unknown(link, name, is_for_node, &mut call.header).err()?;
     // A peer of a later release must see that this node lacks the operation, so that it can do without it.
-    if is_for_node && name.starts_with(OPERATION_PREFIX) {
-        return Some(unknown_operation(name, link.inner.id));
+    let is_operation = is_for_node && name.starts_with(OPERATION_PREFIX);
+    match admit_unknown(link, name, is_for_node, &mut call.header) {
+        Ok(_) if is_operation => None,
+        Ok(method) => {
+            call.admitted_as = Some(method);
+            None
+        }
+        Err(_) if is_operation => Some(unknown_operation(name, link.inner.id)),
+        Err(refusal) => Some(refusal),
     }
-    Some(refusal)
 }
 
 /// Finds a method, and the actor or extension that runs it. `last` is the previous call's method, whose actor is reused
@@ -292,53 +296,27 @@ fn of_extension(link: &PeerLink, instance: u64, method: &RemoteMethod) -> Option
 /// Begins a call that is admitted.
 #[inline(always)]
 fn execute(link: &Arc<PeerLink>, reader: &mut Option<Box<ReaderState>>, callee: &CalledMethod, call: ArrivedCall) {
-    let CalledMethod { target, info, written, .. } = callee;
-    let ArrivedCall { instance, header, body, mut reply, inline, .. } = call;
-    let is_json = header.rare.as_ref().is_some_and(|rare| rare.is_json);
-    let once_id = header.rare.as_ref().and_then(|rare| rare.once);
-    // The result of a call that is to take effect once is stored before it is sent.
-    let once = match once_id {
-        Some(id) if instance != NODE_INSTANCE => Some(reply.record(id)),
-        _ => None,
-    };
-    let key = reply.key();
-    // JSON works only for a plain call of an actor. Other versions of a method, extensions, casts and stored results all
-    // need values with their types.
-    let takes_json = !IN_PAGE && matches!(target, CallTarget::Actor(_)) && written.is_none() && key.is_some();
-    if is_json && !takes_json {
-        return reply.fail(Refusal::NeedsTypes.error(info.name()));
-    }
-    // Flat arguments are quick to decode, however long they are.
-    let is_slow = body.len() >= LONG_ARGUMENTS
-        && (is_json || written.is_some() || !callee.types.has_flat_arguments(&link.context_of_arguments));
-    let decoder = |body| NodeDecoder::of_peer(body, link.clone(), written.clone());
-    match target {
-        CallTarget::Actor(actor) => {
-            let _calling = note_call(link, info);
-            reply.found(info);
-            let (decoder, handler) =
-                if is_json { json::open(info, body, reply) } else { (decoder(body), reply.into()) };
-            let incoming = Incoming { header, inline, once };
-            run_users_code(link, reader, info, key, is_slow, || actor.serve(info, decoder, handler, incoming));
-        }
-        CallTarget::Extension(begin) => {
-            let mut incoming = IncomingCall::of(header);
-            incoming.inline = inline;
-            incoming.once = once;
-            run_users_code(link, reader, info, key, is_slow, || begin(link, decoder(body), reply, incoming));
-        }
-    }
+    let key = call.reply.key();
+    let is_slow = callee.is_slow_to_decode(link, &call);
+    // The closure takes the parts, because moving the call as a whole costs 1 % of its instructions.
+    let ArrivedCall { instance, header, body, reply, inline, .. } = call;
+    run_users_code(link, reader, callee.info, key, is_slow, || {
+        begin(link, callee, ArrivedCall { instance, header, body, reply, inline, admitted_as: None })
+    });
 }
 
-/// Notes for the statistics that a peer calls, until the result is dropped.
-#[inline(always)]
-fn note_call(link: &PeerLink, info: &'static MethodInfo) -> impl Sized {
-    let inner = &link.inner;
-    // Members of the cluster report their own calls. Other peers are not asked, so their calls are counted here.
-    if inner.statistics.records_flows() && inner.peers.is_outsider(link.peer()) {
-        inner.statistics.flow(info, None);
-    }
-    inner.statistics.calls_of_peer()
+/// Passes a call that the hooks have admitted as one of `method` to the interceptors.
+#[inline(never)]
+fn execute_intercepted(
+    link: &Arc<PeerLink>,
+    reader: &mut Option<Box<ReaderState>>,
+    method: &'static MethodInfo,
+    callee: Result<CalledMethod, SystemError>,
+    call: ArrivedCall,
+) {
+    let key = call.reply.key();
+    let is_slow = callee.as_ref().is_ok_and(|callee| callee.is_slow_to_decode(link, &call));
+    run_users_code(link, reader, method, key, is_slow, || intercept(link, method, callee, call));
 }
 
 /// Decodes the arguments, and begins the call. `begin` returns the token that cancels the call, unless it has

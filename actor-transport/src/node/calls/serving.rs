@@ -58,8 +58,8 @@ pub(crate) struct ArrivedCall {
     pub(crate) reply: NodeReply,
     /// `true` if the reader may run the method itself.
     pub(crate) inline: bool,
-    /// `true` if the hooks have admitted the call, which has then waited for the peer's version of its method.
-    pub(crate) is_admitted: bool,
+    /// The method as which the hooks have admitted the call. They are not asked again after a wait for the peer's version of it.
+    pub(crate) admitted_as: Option<&'static MethodInfo>,
 }
 
 /// Maximum number of compared methods that a reader remembers.
@@ -107,6 +107,9 @@ impl PeerRequests {
             match event {
                 Event::Introduced { node, addresses } => hear_of(&self.link, *node, addresses),
                 Event::Schema { structure, is_answer: false, schema } => self.link.answer_schema(*structure, schema),
+                Event::Schema { structure, is_answer: true, schema } if self.inner.intercepting.is_used() => {
+                    self.link.schema_has_arrived(*structure, schema);
+                }
                 Event::Schema { structure, is_answer: true, schema } => self.versions.answered(*structure, schema),
                 _ => {}
             }
@@ -171,7 +174,7 @@ impl PeerRequests {
         }
         let actor = self.inner.local(&ActorId::new(self.inner.id, instance)).map_err(|error| match &error {
             // A hook that allows one method has not allowed the peer to know why any actor failed.
-            SystemError::UnknownActor { actor } if self.inner.authorize.is_none() && self.inner.admit.is_none() => {
+            SystemError::UnknownActor { actor } if !self.inner.checks_calls() => {
                 self.inner.statistics.explained_end(actor).unwrap_or(error)
             }
             _ => error,

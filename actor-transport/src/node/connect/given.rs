@@ -187,7 +187,7 @@ impl Accept {
     /// value never leaves this node, and a later connection of the same peer does not have it. The node cannot tell users apart
     /// by it, so name the [`user`](Self::user), too.
     pub fn with<T: Send + Sync + 'static>(mut self, value: T) -> Self {
-        self.0.terms.values.push(Box::new(value));
+        self.0.terms.values.push(Arc::new(value));
         self
     }
 

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// What the program attaches to a connection, for the methods that the peer calls.
-pub(crate) type PeerValues = Vec<Box<dyn Any + Send + Sync>>;
+pub(crate) type PeerValues = Vec<Arc<dyn Any + Send + Sync>>;
 
 /// The identity of a peer, as passed to the hook of [`NodeBuilder::authorize`](crate::NodeBuilder::authorize).
 #[derive(Debug, Clone)]

@@ -1,6 +1,6 @@
 //! The user of a peer's call, and what a guest sees of the users of this node's calls.
 //!
-//! The hook `admit` has the last word on a call's user, and the login of the connection the one before. Without either, a trusted
+//! Interceptors have the last word on a call's user, after the hook `admit` and the login of the connection. Without those, a trusted
 //! peer may speak for any user, as a gateway does, and a guest speaks for none.
 //!
 //! The node puts the user into the metadata of the call, and into the hash of its idempotency key.
@@ -50,7 +50,7 @@ impl PeerLink {
         }
     }
 
-    /// Gives an admitted call its user. `named` is the one that the hook has named.
+    /// Gives an admitted call its user. `named` is the one that the hook or an interceptor has named.
     ///
     /// # Errors
     /// Fails if the name does not fit into the call's metadata.
@@ -62,13 +62,17 @@ impl PeerLink {
             call.parent = Some(caller.and_metadata(USER, user)?);
         }
         // Mix the user into the id of an `exactly_once` call, so that the peer cannot get another user's stored result.
-        if let Some(mut once) = call.rare.as_ref().and_then(|rare| rare.once)
+        if let Some(untied) = call.rare.as_ref().and_then(|rare| rare.untied_once.or(rare.once))
             && let SpeaksFor::Only(user) = self.speaks_for(named)
         {
+            let mut once = untied;
             for route in self.inner.extensions.routes() {
                 route.tie_to_user(&mut once, user);
             }
-            call.with_rare(|rare| rare.once = Some(once));
+            call.with_rare(|rare| {
+                rare.once = Some(once);
+                rare.untied_once = Some(untied);
+            });
         }
         Ok(())
     }

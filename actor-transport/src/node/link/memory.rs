@@ -61,6 +61,11 @@ impl MemoryShare {
         taken.is_ok()
     }
 
+    /// Takes `bytes` that are in use already, even if the connection may not hold as much.
+    pub(crate) fn add(&self, bytes: u64) {
+        self.change(bytes);
+    }
+
     /// Returns `true` if the connection may hold this many more bytes.
     #[inline]
     pub(crate) fn has_room(&self, bytes: u64) -> bool {

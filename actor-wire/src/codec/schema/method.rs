@@ -1,6 +1,7 @@
 //! The types of whole methods, and how the values of another version of a method are read.
 
 use std::{
+    any::type_name,
     cell::Cell,
     collections::BTreeMap,
     fmt,
@@ -30,6 +31,7 @@ use crate::{
 #[derive(Clone, Copy)]
 pub struct MethodTypes {
     describe: fn(with_defaults: bool) -> MethodSchema,
+    error_name: fn() -> &'static str,
 }
 
 /// The structures that were found out in this process, by the addresses of the functions that describe them.
@@ -52,7 +54,14 @@ thread_local! {
 impl MethodTypes {
     #[doc(hidden)]
     pub const fn of<Q, M: Described<Q>>() -> Self {
-        Self { describe: MethodSchema::of::<Q, M> }
+        Self { describe: MethodSchema::of::<Q, M>, error_name: type_name::<<M::Reply as Reply<Q>>::Error> }
+    }
+
+    /// Returns the name of the method's own error type.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn error_name(self) -> &'static str {
+        (self.error_name)()
     }
 
     /// Stands for the types of a method that no other node can call.
@@ -63,6 +72,7 @@ impl MethodTypes {
             let error = Schema::opaque::<()>();
             MethodSchema { method: "".into(), parameters: Vec::new(), value, error }
         },
+        error_name: type_name::<()>,
     };
 
     /// Returns a hash of the method's name and the structure of all parameters and results. It is never 0.

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, MethodInfo, Outcome, Pauses, Place, SystemError};
+use actor_core::{ActorId, Header, MethodInfo, Outcome, Pauses, Place, SystemError};
 use actor_entity::Progress;
 use futures_util::{
     StreamExt as _,
@@ -22,7 +22,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::watch::{Notice, OWN_USER, Opening, Update, handlers, open};
+use super::{
+    serve::handlers,
+    watch::{InterceptedWatch, Notice, OWN_USER, Opening, Update, open},
+};
 use crate::{
     Streaming,
     extensions::{
@@ -60,6 +63,8 @@ impl Extension for Feeds {
 pub(super) struct Feed {
     /// A later logout ends the feed.
     stamp: Stamp,
+    /// `false` for the feed of one subscription whose reference has interceptors.
+    is_shared: bool,
     wishes: Sender<Wishes>,
     pub(super) state: Receiver<FeedState>,
     /// A copy of `state` for tasks that commits must not wake. `Watching::publish` says when it notifies.
@@ -105,7 +110,15 @@ pub(super) struct Visit {
 
 impl Visit {
     /// Joins the entity's feed, and asks for a check. Starts the feed if there is none, or if its task has ended.
-    pub(super) async fn begin(inner: &Arc<Inner>, entity: ActorId, method: &MethodInfo) -> Result<Self, SystemError> {
+    ///
+    /// `intercepted` is the header of a subscription whose reference has interceptors. They may name any user, so it gets a feed
+    /// of its own.
+    pub(super) async fn begin(
+        inner: &Arc<Inner>,
+        entity: ActorId,
+        method: &'static MethodInfo,
+        intercepted: Option<Header>,
+    ) -> Result<Self, SystemError> {
         let route = Entities::of(inner).known(&entity)?;
         let stamp = inner.own_logins.stamp();
         // The feed may still watch as the former user, and its queries have that user's values.
@@ -113,14 +126,25 @@ impl Visit {
         let logout = latest_logout(inner, &route);
         let mut task = None;
         let is_running = |feed: &Feed| feed.state.has_changed().is_ok() && feed.stamp >= logout;
-        let feed = Feeds::of(inner).0.get_usable_or_add(entity, is_running, || {
+        let is_shared = intercepted.is_none();
+        let intercepted = intercepted.map(|header| InterceptedWatch { method, header });
+        let make = || {
             let wishes = Sender::default();
             let (states, state) = channel(FeedState::default());
             let (shifted, shifts) = channel(FeedState::default());
-            task =
-                Some(Watching { inner: inner.clone(), route, stamp, wishes: Sender::clone(&wishes), states, shifted });
-            Feed { stamp, wishes, state, shifts }
-        });
+            task = Some(Watching {
+                inner: inner.clone(),
+                route,
+                stamp,
+                intercepted,
+                wishes: Sender::clone(&wishes),
+                states,
+                shifted,
+            });
+            Feed { stamp, is_shared, wishes, state, shifts }
+        };
+        let feed =
+            if is_shared { Feeds::of(inner).0.get_usable_or_add(entity, is_running, make) } else { Arc::new(make()) };
         feed.wishes.send_if_modified(|wishes| wishes.methods.insert(method.hash()));
         let check = feed.ask_check();
         if let Some(task) = task {
@@ -156,7 +180,7 @@ impl Feed {
         let state = self.state.borrow().clone();
         let Some(Place::There(actor)) = &state.place else { return false };
         let side = inner.peers.attached(actor.node()).and_then(|link| link.side());
-        matches!(side, Some(Side::User(_))) || state.is_reader(method)
+        !self.is_shared || matches!(side, Some(Side::User(_))) || state.is_reader(method)
     }
 }
 
@@ -225,6 +249,7 @@ struct Watching {
     inner: Arc<Inner>,
     route: Arc<Whereabouts>,
     stamp: Stamp,
+    intercepted: Option<InterceptedWatch>,
     wishes: Sender<Wishes>,
     states: Sender<FeedState>,
     shifted: Sender<FeedState>,
@@ -248,7 +273,7 @@ impl Watching {
         let mut pauses = Pauses::OF_CALLS;
         loop {
             let stamp = self.inner.own_logins.stamp();
-            let error = match open(&self.inner, &self.route, opening.clone()).await {
+            let error = match open(&self.inner, &self.route, opening.clone(), self.intercepted.as_ref()).await {
                 Ok((place, notices)) => self.read(place, notices).await.err(),
                 // The subscriptions go on as the next user.
                 Err(_) if is_of_former_login(&self.inner, &*self.route, stamp) => None,

@@ -55,7 +55,7 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
             let inner = query.system().inner.clone();
             let entity = *query.actor();
             let method = query.method();
-            let visit = Visit::begin(&inner, entity, method).await?;
+            let visit = Visit::begin(&inner, entity, method, query.intercepted_header()).await?;
             let time = query.timeout();
             let shifts = visit.feed.shifts.clone();
             let set_cursor = |query: &mut Query<M, A>, cursor: Cursor| {

@@ -1,7 +1,7 @@
 //! Live values, and followers of logs.
 //!
 //! A node with subscribers watches the entity: the entity's node reports that something was committed, and learns who is
-//! present (`watch.rs`, `feed.rs`). The subscribers' node then reads the entity with an ordinary call, once for all equal
+//! present (`watch.rs`, `serve.rs`, `feed.rs`). The subscribers' node then reads the entity with an ordinary call, once for all equal
 //! subscriptions (`shared.rs`). So versions, permissions and commits work as for any call.
 //!
 //! The entity can be unloaded while it has subscribers. A new subscription first waits for a *check*, in which the
@@ -11,6 +11,7 @@
 mod audience;
 pub(crate) mod feed;
 mod follow;
+mod serve;
 pub(crate) mod shared;
 pub(crate) mod values;
 pub(crate) mod watch;

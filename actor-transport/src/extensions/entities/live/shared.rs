@@ -5,7 +5,7 @@
 
 use std::{any::Any, fmt, pin::pin, sync::Arc, time::Duration};
 
-use actor_core::{ActorId, BoxFuture, MethodInfo, Pauses, Place, SystemError};
+use actor_core::{ActorId, BoxFuture, Header, MethodInfo, Pauses, Place, SystemError};
 use bytes::Bytes;
 use tokio::{
     sync::watch::{Receiver, Sender, channel, error::RecvError},
@@ -34,6 +34,8 @@ pub struct LiveRequest {
     pub user: Option<Arc<str>>,
     /// The time for the first value.
     pub timeout: Duration,
+    /// The header with which the subscription passes the interceptors of its reference, if that has any.
+    pub intercepted: Option<Header>,
 }
 
 impl LiveRequest {
@@ -112,8 +114,8 @@ impl Node {
         request: LiveRequest,
         evaluate: Evaluate,
     ) -> Result<(Arc<LiveValue>, LiveSubscription), SystemError> {
-        let LiveRequest { entity, method, key, user, timeout: time } = request;
-        let visit = Visit::begin(&self.inner, entity, method).await?;
+        let LiveRequest { entity, method, key, user, timeout: time, intercepted } = request;
+        let visit = Visit::begin(&self.inner, entity, method, intercepted).await?;
         let key = (Arc::as_ptr(&visit.feed) as usize, method.hash(), key);
         let is_running =
             |query: &SharedQuery| query.latest.has_changed().is_ok() && !matches!(*query.latest.borrow(), Some(Err(_)));

@@ -95,8 +95,9 @@ fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
         return refuse("a live method takes `&self`, and neither takes nor returns a stream");
     }
     let user = query.metadata().find(|(key, _)| *key == USER).map(|(_, value)| value.into());
+    let intercepted = query.intercepted_header();
     // A method that cannot see its caller runs without metadata, so all its subscribers get the same key.
-    if !LiveRequest::is_personal(method) {
+    if intercepted.is_none() && !LiveRequest::is_personal(method) {
         query.forget_caller();
     }
     let mut metadata: Vec<_> = query.metadata().collect();
@@ -104,7 +105,7 @@ fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     metadata.sort_unstable();
     arguments.check(method.name())?;
     let key = [format!("{metadata:?}\n").as_bytes(), &arguments.body.into_bytes()].concat();
-    Ok(LiveRequest { entity, method, key, user, timeout: query.timeout() })
+    Ok(LiveRequest { entity, method, key, user, timeout: query.timeout(), intercepted })
 }
 
 /// Encodes a result once, behind a byte that tells a value from an error. Each subscriber decodes its own copy.

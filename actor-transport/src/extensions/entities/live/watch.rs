@@ -3,12 +3,12 @@
 use std::{pin::pin, sync::Arc};
 
 use actor_core::{
-    ActorId, ActorSystem, AnyLocal, As, BoxFuture, InvocationDecoder, InvocationEncoder, NodeId, Place, RemoteCall,
-    ResultHandler, SystemError,
+    __intercept::{InterceptedCall, Interceptors, Repeats},
+    ActorId, ActorSystem, AnyLocal, As, BoxFuture, Header, InvocationEncoder, MethodInfo, NodeId, Place, RemoteCall,
+    SystemError,
 };
 use actor_entity::{EntityId, Progress, Watch};
-use actor_wire::compat::is_unknown_operation;
-use bytes::Bytes;
+use actor_wire::{compat::is_unknown_operation, now};
 use futures_util::{
     TryStreamExt as _,
     future::{Either, select},
@@ -18,53 +18,48 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
     Streaming,
-    extensions::entities::{
-        lookup::number, names::moving, route::ask_at_entity, search::Whereabouts, table::Entities,
-        types::with_current_kind,
-    },
+    extensions::entities::{names::moving, route::ask_at_entity, search::Whereabouts, table::Entities},
     node::{
-        Inner, Node, PeerLink,
+        Inner, Node,
         calls::{
-            admission::{UNKNOWN_METHOD, renamed},
-            arguments::{NodeDecoder, NodeEncoder},
-            operation::{Handler, NODE_INSTANCE, Permission},
-            reply::NodeReply,
+            arguments::NodeEncoder,
+            operation::{NODE_INSTANCE, Permission},
         },
         extension::Extension,
-        guests::claims::SpeaksFor,
+        intercept::outgoing::LeavingCall,
     },
     protocol::feature,
 };
 
 /// A peer may watch an entity if it may call a method that it subscribes to.
-static WATCH: Permission = Permission::new("distributed_actor::Node::watch_entity");
+pub(super) static WATCH: Permission = Permission::new("distributed_actor::Node::watch_entity");
 /// Like `WATCH`, but its notices also say which methods depend on who is present. Version 0.1.1 does not have it.
-static WATCH_READERS: Permission = Permission::new("distributed_actor::Node::watch_readers");
+pub(super) static WATCH_READERS: Permission = Permission::new("distributed_actor::Node::watch_readers");
 
 /// The users that may be present at one entity through one node, and the bytes of each name.
 const USERS_MAX: usize = 100_000;
 const USER_LENGTH_MAX: usize = 4096;
 /// The methods that a request may name.
-const METHODS_MAX: usize = 64;
+pub(super) const METHODS_MAX: usize = 64;
 
 /// Stands for the user of all subscriptions of a node, whose name only the entity's node knows.
 pub(super) const OWN_USER: &str = "";
 
 /// The request to watch an entity.
 #[derive(Serialize, Deserialize)]
-struct Request {
-    kind: String,
-    key: String,
+pub(super) struct Request {
+    pub(super) kind: String,
+    pub(super) key: String,
     /// The hashes of the methods that the node subscribes to.
-    methods: Vec<u64>,
-    updates: Streaming<Update>,
+    pub(super) methods: Vec<u64>,
+    pub(super) updates: Streaming<Update>,
 }
 
 /// The entity's number on its node, and the notices.
-type Opened<N = Notice> = (u64, Streaming<N>);
+pub(super) type Opened<N = Notice> = (u64, Streaming<N>);
 
 /// A notice without its readers.
-type ShortNotice = (Progress, u64);
+pub(super) type ShortNotice = (Progress, u64);
 
 /// An item from the subscribers' node to the entity's node. Each is answered with a notice.
 #[derive(Default, Serialize, Deserialize)]
@@ -88,17 +83,53 @@ pub(super) struct Notice {
 /// Returns the methods and the updates for one attempt to watch.
 pub(super) type Opening = Arc<dyn Fn() -> (Vec<u64>, Streaming<Update>) + Send + Sync>;
 
+/// A subscription through a reference with interceptors, which its watch has to pass.
+pub(super) struct InterceptedWatch {
+    pub(super) method: &'static MethodInfo,
+    /// Has the interceptors, the credential and the metadata.
+    pub(super) header: Header,
+}
+
+/// A watch that has begun.
+type Watched = (Place<Node>, Streaming<Notice>);
+
 /// Finds an entity, and watches it there. The notices end when it moves.
 pub(super) async fn open(
     inner: &Arc<Inner>,
     route: &Arc<Whereabouts>,
     opening: Opening,
-) -> Result<(Place<Node>, Streaming<Notice>), SystemError> {
-    let call = RemoteCall::new(inner.settings.call_timeout);
+    intercepted: Option<&InterceptedWatch>,
+) -> Result<Watched, SystemError> {
+    let mut header = Header::new(inner.settings.call_timeout);
+    let Some(InterceptedWatch { method, header: options }) = intercepted else {
+        return open_with(inner.clone(), route.id.clone(), opening, header).await;
+    };
+    header.parent.clone_from(&options.parent);
+    header.rare.clone_from(&options.rare);
+    let call = InterceptedCall {
+        interceptors: Interceptors::of_call(&header).unwrap_or_default(),
+        method,
+        types: None,
+        target: route.id.actor_id(),
+        directory: inner.clone(),
+        arguments_length: 0,
+        repeats: Repeats::UnlessExecuted,
+    };
+    // The request to watch would otherwise pass them once more.
+    header.with_rare(|rare| rare.interceptors = None);
     let id = route.id.clone();
-    let timeout = call.timeout;
+    let node = inner.clone();
+    let send = move |header| Box::pin(open_with(node.clone(), id.clone(), opening.clone(), header));
+    LeavingCall::unordered(inner, call, header, send).run().await
+}
+
+/// Does what `open` does, with a request that has this header.
+async fn open_with(inner: Arc<Inner>, id: EntityId, opening: Opening, header: Header) -> Result<Watched, SystemError> {
+    let timeout = header.end().saturating_duration_since(now());
+    let call = RemoteCall::of(header, None);
+    let entity = id.clone();
     let open = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
-        let id = id.clone();
+        let id = entity.clone();
         let call = call.clone();
         let opening = opening.clone();
         Box::pin(async move {
@@ -124,7 +155,7 @@ pub(super) async fn open(
             Ok((Place::There(ActorId::new(actor.node(), number)), notices))
         })
     };
-    ask_at_entity(inner, route.id.clone(), timeout, open).await
+    ask_at_entity(&inner, id, timeout, open).await
 }
 
 /// Sends the request to watch. Fails with `UnknownMethod` if the peer does not have the operation.
@@ -143,59 +174,6 @@ async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
     })
 }
 
-/// Returns the handlers of both operations. They differ only in whether the notices list the readers.
-pub(crate) fn handlers() -> Vec<Handler> {
-    let whole = |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match serve(link, body) {
-        Ok(answer) => reply.on_return(&answer),
-        Err(error) => reply.fail(error),
-    };
-    let short = |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match serve(link, body) {
-        Ok((number, notices)) => {
-            let notices = Streaming::endless(notices.map_ok(|notice| (notice.progress, notice.checked)));
-            reply.on_return::<Opened<ShortNotice>>(&(number, notices));
-        }
-        Err(error) => reply.fail(error),
-    };
-    vec![
-        Handler { name: WATCH_READERS.info().name(), serve: Box::new(whole) },
-        Handler { name: WATCH.info().name(), serve: Box::new(short) },
-    ]
-}
-
-/// Begins a peer's watch of an entity of this node, if the peer may call one of the methods that it names.
-fn serve(link: &Arc<PeerLink>, body: &Bytes) -> Result<Opened, SystemError> {
-    let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone(), None);
-    let Request { kind, key, methods, updates } =
-        decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
-    let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
-    Entities::of(&link.inner).check_access(link, id.kind())?;
-    let (entity, watch) = watch(&link.inner, &id)?;
-    let name = || format!("a live method of {id}");
-    let may_use = |method| link.may_use(method).map_err(|refusal| renamed(refusal, method, &name()));
-    let mut known = methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash));
-    let Some(first) = known.next() else {
-        may_use(&UNKNOWN_METHOD)?;
-        return Err(SystemError::UnknownMethod { method: name().into() });
-    };
-    // One permitted method is enough.
-    let mut allowed = may_use(first);
-    for method in known {
-        if allowed.is_err() {
-            allowed = may_use(method);
-        }
-    }
-    let updates = match link.speaks_for(allowed?.user.as_deref()) {
-        SpeaksFor::All => without_own_user(updates),
-        SpeaksFor::Only(user) => only_of_user(updates, user),
-    };
-    let notices = notices(watch, updates);
-    let number = number(&link.inner, &id, &entity).instance();
-    // The subscriber reads the entity by this number, and holds no reference. So a guest needs a pass, which the
-    // closure below keeps for as long as the stream exists.
-    let Some(pass) = link.pass_for(number) else { return Ok((number, notices)) };
-    Ok((number, Streaming::endless(notices.inspect_ok(move |_| _ = &pass))))
-}
-
 /// Returns the updates for a peer. An earlier release would list `OWN_USER` as a user without a name.
 fn as_sent_to(inner: &Arc<Inner>, host: NodeId, updates: Streaming<Update>) -> Streaming<Update> {
     let inner = inner.clone();
@@ -210,45 +188,21 @@ fn as_sent_to(inner: &Arc<Inner>, host: NodeId, updates: Streaming<Update>) -> S
 }
 
 /// Returns the updates of a node that names its users itself.
-fn without_own_user(updates: Streaming<Update>) -> Streaming<Update> {
+pub(super) fn without_own_user(updates: Streaming<Update>) -> Streaming<Update> {
     Streaming::endless(updates.map_ok(|mut update| {
         update.users.retain(|(user, _)| user != OWN_USER);
         update
     }))
 }
 
-/// Returns updates that list no other user than this one as present. An earlier release reports it only by its name.
-fn only_of_user(updates: Streaming<Update>, user: Option<&str>) -> Streaming<Update> {
-    let own = user.map(String::from);
-    let mut has_subscriptions = false;
-    let mut is_named = false;
-    Streaming::endless(updates.map_ok(move |mut update| {
-        let was_present = has_subscriptions || is_named;
-        for (user, is_present) in update.users.drain(..) {
-            if user == OWN_USER {
-                has_subscriptions = is_present;
-            } else if Some(&user) == own.as_ref() {
-                is_named = is_present;
-            }
-        }
-        let is_present = has_subscriptions || is_named;
-        if let Some(own) = &own
-            && is_present != was_present
-        {
-            update.users.push((own.clone(), is_present));
-        }
-        update
-    }))
-}
-
 /// Watches an entity of this node.
-fn watch(inner: &Inner, id: &EntityId) -> Result<(AnyLocal<Node>, Watch), SystemError> {
+pub(super) fn watch(inner: &Inner, id: &EntityId) -> Result<(AnyLocal<Node>, Watch), SystemError> {
     let host = Entities::of(inner).host(id.kind());
     host.and_then(|host| host.watch(id.key())).ok_or_else(|| moving(id))
 }
 
 /// Applies the updates to a watch. Each of them, and each change of the entity, yields a notice.
-fn notices(watch: Watch, updates: Streaming<Update>) -> Streaming<Notice> {
+pub(super) fn notices(watch: Watch, updates: Streaming<Update>) -> Streaming<Notice> {
     let notices = stream::unfold((watch, updates, 0), |(mut watch, mut updates, mut checked)| async move {
         let update = match select(pin!(updates.next()), pin!(watch.changed())).await {
             Either::Left((update, _)) => update?.ok()?,

@@ -290,7 +290,8 @@ impl<'a> Attempts<'a> {
             return false;
         }
         match error {
-            SystemError::Overloaded { .. } => true,
+            // A caller that has exceeded its rate would only use up its rate at the other servers, too.
+            SystemError::Overloaded { .. } => error.retry_after().is_none(),
             // During an upgrade, another server may have the caller's version of the method.
             SystemError::UnknownMethod { .. } | SystemError::SignatureMismatch { .. } => true,
             // One of the replicas has made the call, and was drawn itself.
@@ -306,6 +307,7 @@ impl<'a> Attempts<'a> {
         match result {
             Ok(Reply::None) => Verdict::Accepted,
             Ok(_) => Verdict::Replied,
+            Err(error) if error.retry_after().is_some() => Verdict::Neutral,
             Err(SystemError::Overloaded { .. }) => Verdict::Refused,
             Err(SystemError::Panicked { .. }) => Verdict::Panicked,
             Err(SystemError::Deadline { .. }) => self.judge_silence(),

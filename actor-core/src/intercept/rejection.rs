@@ -1,0 +1,49 @@
+//! The ways in which an interceptor refuses a call.
+
+use std::{error::Error, fmt, sync::Arc, time::Duration};
+
+use actor_wire::compat;
+
+use crate::SystemError;
+
+/// An interceptor's refusal of a call. The caller gets a [`SystemError`] with the outcome `NotExecuted`.
+///
+/// A rejected one-way message is a dead letter. A rejection has no effect once the method may have run.
+#[derive(Debug, Clone)]
+pub struct Rejection(pub(super) Arc<SystemError>);
+
+impl Rejection {
+    /// Refuses a caller that has no right to make the call. The caller reads `why`.
+    ///
+    /// The call fails with [`SystemError::Unauthorized`]. A gateway answers with 403, or `PERMISSION_DENIED`.
+    #[must_use]
+    pub fn unauthorized(why: impl fmt::Display) -> Self {
+        Self(Arc::new(SystemError::Unauthorized { why: why.to_string().into() }))
+    }
+
+    /// Refuses a caller that has exceeded its rate, and may call again after `pause`.
+    ///
+    /// The call fails with [`SystemError::Overloaded`], whose [`retry_after`](SystemError::retry_after) returns the pause.
+    /// Replicas do not send it to another server. A gateway answers with 429 and `Retry-After`, or `RESOURCE_EXHAUSTED`.
+    #[must_use]
+    pub fn too_many(pause: Duration) -> Self {
+        Self(Arc::new(compat::too_many(pause)))
+    }
+
+    /// Refuses a call that this server cannot take now, for example because its store of tokens is down. The caller reads `why`.
+    ///
+    /// The call fails with [`SystemError::Overloaded`], and replicas try another server. A gateway answers with 503, or
+    /// `RESOURCE_EXHAUSTED`.
+    #[must_use]
+    pub fn overloaded(why: impl fmt::Display) -> Self {
+        Self(Arc::new(SystemError::Overloaded { what: why.to_string().into() }))
+    }
+}
+
+impl fmt::Display for Rejection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl Error for Rejection {}

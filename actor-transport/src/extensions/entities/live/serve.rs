@@ -1,0 +1,161 @@
+//! Serves a peer's request to watch an entity of this node.
+
+use std::sync::Arc;
+
+use actor_core::{AnyLocal, Header, InvocationDecoder, MethodInfo, ResultHandler, SystemError};
+use actor_entity::{EntityId, Watch};
+use actor_wire::now_or_never;
+use bytes::Bytes;
+use futures_util::TryStreamExt as _;
+
+use super::watch::{
+    METHODS_MAX, OWN_USER, Opened, Request, ShortNotice, Update, WATCH, WATCH_READERS, notices, watch, without_own_user,
+};
+use crate::{
+    Streaming,
+    extensions::entities::{lookup::number, table::Entities, types::with_current_kind},
+    node::{
+        Node, PeerLink,
+        calls::{
+            admission::{UNKNOWN_METHOD, admit_subscription, renamed},
+            arguments::NodeDecoder,
+            operation::{Handler, Permission, ReadHeader},
+            reply::NodeReply,
+        },
+        extension::Extension,
+        guests::claims::SpeaksFor,
+        intercept::entry::let_in,
+    },
+};
+
+/// Returns the handlers of both operations. They differ only in whether the notices list the readers.
+pub(super) fn handlers() -> Vec<Handler> {
+    let short = |(number, notices): Opened, reply: NodeReply| {
+        let notices = Streaming::endless(notices.map_ok(|notice| (notice.progress, notice.checked)));
+        reply.on_return::<Opened<ShortNotice>>(&(number, notices));
+    };
+    vec![handler(&WATCH_READERS, |opened, reply| reply.on_return(&opened)), handler(&WATCH, short)]
+}
+
+fn handler(operation: &Permission, answer: fn(Opened, NodeReply)) -> Handler {
+    let serve = move |link: &Arc<PeerLink>, body: &Bytes, header: ReadHeader<'_>, mut reply: NodeReply| {
+        let request = match header().and_then(|header| WatchRequest::read(link, body, header)) {
+            Ok(request) => request,
+            Err(error) => return reply.fail(error),
+        };
+        let mut serving = Box::pin(async move {
+            match request.begin(&mut reply).await {
+                Ok(opened) => answer(opened, reply),
+                Err(error) => reply.fail(error),
+            }
+        });
+        // Only interceptors make it wait.
+        if now_or_never(serving.as_mut()).is_none() {
+            link.inner.runtimes.run(serving);
+        }
+    };
+    Handler { name: operation.info().name(), serve: Box::new(serve) }
+}
+
+/// A peer's request to watch an entity that runs on this node.
+struct WatchRequest {
+    link: Arc<PeerLink>,
+    header: Header,
+    id: EntityId,
+    entity: AnyLocal<Node>,
+    watch: Watch,
+    /// The methods that the peer subscribes to, as far as the entity has them.
+    methods: Vec<&'static MethodInfo>,
+    updates: Streaming<Update>,
+}
+
+impl WatchRequest {
+    fn read(link: &Arc<PeerLink>, body: &Bytes, header: Header) -> Result<Self, SystemError> {
+        let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone(), None);
+        let Request { kind, key, methods, updates } =
+            decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
+        let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
+        Entities::of(&link.inner).check_access(link, id.kind())?;
+        let (entity, watch) = watch(&link.inner, &id)?;
+        let methods = methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash)).collect();
+        Ok(Self { link: link.clone(), header, id, entity, watch, methods, updates })
+    }
+
+    /// Begins the watch, if the peer may call one of the methods that it names.
+    async fn begin(self, reply: &mut NodeReply) -> Result<Opened, SystemError> {
+        let Self { link, header, id, entity, watch, methods, updates } = self;
+        let subscriber = Subscriber { link: &link, header, id: &id };
+        let Some((first, others)) = methods.split_first() else {
+            subscriber.admit(&UNKNOWN_METHOD, reply).await?;
+            return Err(SystemError::UnknownMethod { method: subscriber.name_of_method().into() });
+        };
+        let mut admitted = subscriber.admit(first, reply).await;
+        for method in others {
+            if matches!(admitted, Err(SystemError::Unauthorized { .. })) {
+                admitted = subscriber.admit(method, reply).await;
+            }
+        }
+        let updates = match link.speaks_for(admitted?.as_deref()) {
+            SpeaksFor::All => without_own_user(updates),
+            SpeaksFor::Only(user) => only_of_user(updates, user),
+        };
+        let notices = notices(watch, updates);
+        let number = number(&link.inner, &id, &entity).instance();
+        // The subscriber reads the entity by this number, and holds no reference. So a guest needs a pass, which the
+        // closure below keeps for as long as the stream exists.
+        let Some(pass) = link.pass_for(number) else { return Ok((number, notices)) };
+        Ok((number, Streaming::endless(notices.inspect_ok(move |_| _ = &pass))))
+    }
+}
+
+/// The peer that wants to watch an entity.
+struct Subscriber<'a> {
+    link: &'a PeerLink,
+    header: Header,
+    id: &'a EntityId,
+}
+
+impl Subscriber<'_> {
+    /// Passes the subscription to a method through the hooks and the interceptors. Returns the user whom they name.
+    async fn admit(&self, method: &'static MethodInfo, reply: &mut NodeReply) -> Result<Option<String>, SystemError> {
+        let inner = &self.link.inner;
+        let mut header = self.header.clone();
+        let admitted = admit_subscription(self.link, method, &mut header);
+        let user = admitted.map_err(|refusal| renamed(refusal, method, &self.name_of_method()))?;
+        if !inner.intercepting.is_used() {
+            return Ok(user);
+        }
+        let call = let_in(inner, inner.served_call(self.id.actor_id(), method, None, 0), header).await?;
+        reply.observe(call.observer);
+        Ok(call.user.or(user))
+    }
+
+    /// Returns what errors call the method. They must not show which methods the entity has.
+    fn name_of_method(&self) -> String {
+        format!("a live method of {}", self.id)
+    }
+}
+
+/// Returns updates that list no other user than this one as present. An earlier release reports it only by its name.
+fn only_of_user(updates: Streaming<Update>, user: Option<&str>) -> Streaming<Update> {
+    let own = user.map(String::from);
+    let mut has_subscriptions = false;
+    let mut is_named = false;
+    Streaming::endless(updates.map_ok(move |mut update| {
+        let was_present = has_subscriptions || is_named;
+        for (user, is_present) in update.users.drain(..) {
+            if user == OWN_USER {
+                has_subscriptions = is_present;
+            } else if Some(&user) == own.as_ref() {
+                is_named = is_present;
+            }
+        }
+        let is_present = has_subscriptions || is_named;
+        if let Some(own) = &own
+            && is_present != was_present
+        {
+            update.users.push((own.clone(), is_present));
+        }
+        update
+    }))
+}

@@ -1,0 +1,278 @@
+//! Takes the calls and messages of peers through the node's interceptors.
+//!
+//! The reader polls the interceptors once. If they do not wait, the call begins as it would without them. Otherwise a task
+//! goes on with them, and the reader with the next call. A waiting call keeps its slot and its credit in the session.
+
+use std::{
+    future::poll_fn,
+    mem,
+    ops::RangeInclusive,
+    sync::Arc,
+    task::{Context, Poll, Waker, ready},
+};
+
+use actor_core::{
+    __intercept::{Attempt, Step},
+    ActorId, BoxFuture, CancelToken, Header, MethodInfo, SystemError,
+};
+use actor_wire::OnDrop;
+use bytes::Bytes;
+
+use super::{
+    entry::header_and_user,
+    lines::LineKey,
+    passage::{Order, Passage},
+    versions::compare,
+};
+use crate::node::{
+    PeerLink,
+    calls::{
+        begin::{CallTarget, CalledMethod, begin},
+        serving::{ArrivedCall, LONG_ARGUMENTS},
+    },
+};
+
+/// The memory that a call takes beside its arguments while its interceptors have a task, in bytes.
+const TASK_LENGTH: u64 = 1024;
+
+/// A call or a message of a peer in the node's interceptors.
+struct ServedCall {
+    passage: Passage,
+    link: Arc<PeerLink>,
+    /// `None` once the call has begun, or was refused.
+    waiting: Option<WaitingCall>,
+    /// Set while a call that was let in waits for the peer's version of its method.
+    comparing: Option<(Attempt, BoxFuture<'static, Result<CalledMethod, SystemError>>)>,
+    /// Cancels the method, once that has begun.
+    running: Option<CancelToken>,
+}
+
+struct WaitingCall {
+    call: ArrivedCall,
+    /// The error is not shown before the interceptors have let the call in, because it describes this node's actors.
+    callee: Result<CalledMethod, SystemError>,
+    /// `true` if the call has waited, and goes to the number of a name.
+    is_for_name: bool,
+    /// Counts the arguments as memory of the peer.
+    memory: Option<Box<dyn Send>>,
+}
+
+/// Begins the interceptors of a call that the hooks have admitted. Returns the token that cancels it, unless it has ended.
+#[inline(always)]
+pub(crate) fn intercept(
+    link: &Arc<PeerLink>,
+    method: &'static MethodInfo,
+    callee: Result<CalledMethod, SystemError>,
+    mut call: ArrivedCall,
+) -> Option<CancelToken> {
+    let inner = &link.inner;
+    let actor = match &callee {
+        Ok(CalledMethod { target: CallTarget::Actor(actor), .. }) => Some(actor),
+        _ => None,
+    };
+    let target = match actor {
+        // The number of an entity does not lead to its key.
+        Some(actor) if actor.actor_id().is_entity() => *actor.actor_id(),
+        _ => ActorId::new(inner.id, call.instance),
+    };
+    let waits = !method.is_urgent() && actor.is_none_or(|actor| actor.keeps_order());
+    let order = Order { key: link.line_of(call.instance), waits, bytes: 0 };
+    let types = callee.as_ref().ok().map(|callee| callee.types);
+    let described = inner.served_call(target, method, types, call.body.len());
+    let passage = Passage::new(inner, described, mem::take(&mut call.header), Some(order));
+    let waiting = Some(WaitingCall { call, callee, is_for_name: false, memory: None });
+    let mut served = ServedCall { passage, link: link.clone(), waiting, comparing: None, running: None };
+    if served.poll(&mut Context::from_waker(Waker::noop())).is_ready() {
+        return served.running;
+    }
+    served.go_on_in_task()
+}
+
+impl ServedCall {
+    /// Runs the interceptors to their end. Begins or refuses the call when they say so.
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        loop {
+            if self.comparing.is_some() {
+                self.poll_comparison(cx);
+            }
+            match ready!(self.passage.poll(cx)) {
+                Step::Begin(attempt) => match self.waiting.as_ref().map(|waiting| &waiting.callee) {
+                    Some(Ok(callee)) if !callee.is_compared => {
+                        self.comparing = Some((attempt, Box::pin(compare(self.link.clone(), callee.clone()))));
+                    }
+                    _ => self.begin(attempt),
+                },
+                Step::Refused(error) => {
+                    if let Some(waiting) = self.waiting.take() {
+                        waiting.call.reply.fail(Arc::unwrap_or_clone(error));
+                    }
+                    self.passage.leave_line();
+                }
+                Step::Abandoned => {}
+                Step::Finished(_) => return Poll::Ready(()),
+            }
+        }
+    }
+
+    /// Begins a call that waits for the peer's version of its method, if that has arrived.
+    #[cold]
+    fn poll_comparison(&mut self, cx: &mut Context<'_>) {
+        let Some((_, comparing)) = &mut self.comparing else { return };
+        let Poll::Ready(compared) = comparing.as_mut().poll(cx) else { return self.passage.take_place() };
+        // The call may have been refused meanwhile.
+        if let Some(WaitingCall { callee: callee @ Ok(_), .. }) = &mut self.waiting {
+            *callee = compared;
+        }
+        if let Some((attempt, _)) = self.comparing.take() {
+            self.begin(attempt);
+        }
+    }
+
+    #[inline]
+    fn begin(&mut self, attempt: Attempt) {
+        if let Some(waiting) = self.waiting.take() {
+            self.running = waiting.begin(&self.link, attempt);
+        }
+        self.passage.leave_line();
+    }
+
+    /// Fails a call that has not begun.
+    fn refuse(&mut self, error: SystemError) {
+        match &mut self.waiting {
+            Some(waiting) if self.comparing.is_some() => waiting.callee = Err(error),
+            _ => self.passage.interrupt(error),
+        }
+    }
+
+    /// Leaves the rest to a task. Returns the token that cancels the call.
+    #[inline(never)]
+    fn go_on_in_task(mut self) -> Option<CancelToken> {
+        let runtimes = &self.link.inner.clone().runtimes;
+        self.passage.count();
+        // Interceptors may go on after the reply, which frees the call's slot. So the memory limits their number.
+        let share = self.link.session.inbound.clone();
+        share.add(TASK_LENGTH);
+        let memory = OnDrop(move || share.give_back(TASK_LENGTH));
+        let Some(waiting) = &mut self.waiting else {
+            let Self { passage, running, .. } = self;
+            runtimes.run(Box::pin(async move {
+                passage.finish().await;
+                drop(memory);
+            }));
+            return running;
+        };
+        if let Err(error) = waiting.prepare_wait(&self.link) {
+            self.refuse(error);
+        }
+        let given_up = CancelToken::new();
+        let token = given_up.clone();
+        runtimes.run(Box::pin(async move {
+            self.finish(given_up).await;
+            drop(memory);
+        }));
+        Some(token)
+    }
+
+    /// Runs the interceptors to their end, and cancels the call if its caller gives up.
+    async fn finish(mut self, given_up: CancelToken) {
+        given_up.unless_cancelled(Box::pin(poll_fn(|cx| self.poll(cx)))).await;
+        if !given_up.is_cancelled() {
+            return;
+        }
+        if self.waiting.is_some() {
+            self.refuse(SystemError::Cancelled);
+        } else if let Some(running) = &self.running {
+            running.cancel();
+        }
+        poll_fn(|cx| self.poll(cx)).await;
+    }
+}
+
+impl WaitingCall {
+    /// Prepares the call for a wait, in which the reader serves other calls.
+    ///
+    /// # Errors
+    /// If the peer may not take up the memory for its arguments.
+    fn prepare_wait(&mut self, link: &PeerLink) -> Result<(), SystemError> {
+        let call = &mut self.call;
+        // The task must not run the method itself: if that blocked, no later call could leave the line.
+        call.inline = false;
+        self.is_for_name = link.inner.kept.is_name_number(call.instance);
+        // Short arguments must not keep their read buffer alive, which is not counted.
+        if call.body.len() < LONG_ARGUMENTS {
+            call.body = Bytes::copy_from_slice(&call.body);
+        }
+        let length = call.body.len() as u64;
+        let share = link.session.inbound.clone();
+        if !share.take(length) {
+            let what = "the node is out of memory for calls that wait in interceptors \
+                 (see `Limits::inbound_bytes_per_node_max`)";
+            return Err(SystemError::Overloaded { what: what.into() });
+        }
+        self.memory = Some(Box::new(OnDrop(move || share.give_back(length))));
+        Ok(())
+    }
+
+    /// Passes the call to its actor. Returns the token that cancels it, unless it has ended.
+    fn begin(self, link: &Arc<PeerLink>, attempt: Attempt) -> Option<CancelToken> {
+        let Self { mut call, callee, is_for_name, memory } = self;
+        // The decoded arguments are counted anew.
+        drop(memory);
+        let header = header_and_user(&attempt).and_then(|(header, user)| tie_to_user(link, header, user));
+        call.reply.observe(attempt.observer);
+        // An earlier call to this name was refused, and will be sent again. This one must not overtake it.
+        let is_outdated = is_for_name && call.reply.key().is_some() && !link.inner.kept.is_name_number(call.instance);
+        let callee = if is_outdated { Err(link.inner.unknown_actor(call.instance)) } else { callee };
+        match header.and_then(|header| Ok((header, callee?))) {
+            Ok((header, callee)) => {
+                call.header = header;
+                let _entered = attempt.span.as_deref().map(tracing::Span::enter);
+                begin(link, &callee, call)
+            }
+            Err(error) => {
+                call.reply.fail(error);
+                None
+            }
+        }
+    }
+}
+
+/// Gives an idempotency key to the user whom an interceptor has named.
+fn tie_to_user(link: &PeerLink, mut header: Header, user: Option<String>) -> Result<Header, SystemError> {
+    if user.is_some() {
+        link.set_user(&mut header, user.as_deref())?;
+    }
+    Ok(header)
+}
+
+impl PeerLink {
+    /// Calls `serve` when the peer's earlier calls to this actor have left the interceptors. Later calls wait for it.
+    pub(crate) fn in_turn(self: &Arc<Self>, instance: u64, serve: impl FnOnce(&Arc<Self>) + Send + 'static) {
+        let lines = &self.inner.intercepting.arriving;
+        let key = self.line_of(instance);
+        if lines.length(&key).0 == 0 {
+            return serve(self);
+        }
+        let place = lines.join(key, 0);
+        let link = self.clone();
+        self.inner.runtimes.run(Box::pin(async move {
+            poll_fn(|cx| if place.is_first(cx.waker()) { Poll::Ready(()) } else { Poll::Pending }).await;
+            serve(&link);
+        }));
+    }
+
+    /// Returns a future that waits until the calls to these actors have left the interceptors, which the peer has sent so far.
+    /// Returns `None` if there are none.
+    pub(crate) fn calls_passed(&self, instances: RangeInclusive<u64>) -> Option<impl Future<Output = ()> + use<>> {
+        let (first, _) = self.line_of(*instances.start());
+        let (last, _) = self.line_of(*instances.end());
+        self.inner.intercepting.arriving.passed(first..=last)
+    }
+
+    /// Returns the line of the peer's calls to an actor. It outlasts the connection, because accepted messages do.
+    fn line_of(&self, instance: u64) -> LineKey {
+        // A guest can claim any node id.
+        let caller = self.guest.as_ref().map_or(self.peer(), |guest| guest.alias);
+        (ActorId::new(caller, instance), 0)
+    }
+}

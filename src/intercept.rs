@@ -1,0 +1,1 @@
+pub use actor_core::{Ended, Intercepted, Interceptor, Rejection};
