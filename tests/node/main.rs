@@ -31,6 +31,7 @@ mod errors;
 mod generic_methods;
 mod guests;
 mod hooks;
+mod interceptors;
 mod is_alive;
 mod leaks;
 mod limits;

@@ -34,6 +34,7 @@ mod guest_references;
 mod handshakes;
 mod hosts;
 mod hub_system;
+mod intercepted_entities;
 mod limits;
 mod logins;
 mod macro_errors;

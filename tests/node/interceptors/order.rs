@@ -1,0 +1,121 @@
+//! Calls keep their order, although their checks run side by side.
+
+use distributed_actor::{ActorRef, Terminated};
+use futures::{FutureExt, future::join_all};
+use tokio::time::{Instant, sleep};
+
+use super::{List, MS, SECOND, Shop, Till, wait};
+
+/// Returns a shop for each side on which the interceptor `wait` can be.
+async fn on_both_sides() -> [Shop; 2] {
+    let mut of_client = Shop::start(|builder| builder).await;
+    of_client.till = ActorRef::with_interceptor(&of_client.till, wait);
+    [Shop::with(wait).await, of_client]
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_and_messages_wait_for_earlier_ones_that_pass_or_are_rejected() {
+    for shop in on_both_sides().await {
+        let till = &shop.till;
+        till.pay(0).metadata("wait", "30").send().unwrap();
+        till.pay(9).metadata("wait", "50").metadata("reject", "").send().unwrap();
+        till.pay(1).send().unwrap();
+        let calls = [till.pay(2).metadata("wait", "40"), till.pay(3), till.pay(4).metadata("wait", "1")];
+        let begun = Instant::now();
+        assert_eq!(join_all(calls).await, [Ok(2), Ok(3), Ok(4)]);
+        assert!((50 * MS..55 * MS).contains(&begun.elapsed()), "{:?}", begun.elapsed());
+        assert_eq!(shop.paid.items(), [0, 1, 2, 3, 4]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_expires_or_is_dropped_lets_the_next_one_go_on() {
+    for shop in on_both_sides().await {
+        let mut dropped = shop.till.pay(0).metadata("wait", "9000");
+        assert!((&mut dropped).now_or_never().is_none());
+        let expiring = shop.till.pay(1).metadata("wait", "9000").timeout(SECOND);
+        let give_up = async {
+            sleep(2 * SECOND).await;
+            drop(dropped);
+        };
+        let begun = Instant::now();
+        let (expired, next, ()) = tokio::join!(biased; expiring, shop.till.pay(2), give_up);
+        assert!(expired.is_err() && next.is_ok());
+        assert!(begun.elapsed() < 3 * SECOND);
+        assert_eq!(shop.paid.at_rest().await, [2]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_its_caller_does_not_poll_holds_up_no_later_one() {
+    for shop in on_both_sides().await {
+        let mut neglected = shop.till.pay(0).metadata("wait", "10");
+        assert!((&mut neglected).now_or_never().is_none());
+        assert_eq!(shop.till.pay(1).await, Ok(1));
+        assert_eq!(neglected.await, Ok(0));
+        assert_eq!(shop.paid.items(), [0, 1]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_check_holds_up_no_other_actor_and_no_call_of_a_cloned_server() {
+    let shop = Shop::with(wait).await;
+    shop.server.register("cloned", &shop.server.spawn_cloned(Till(List::default()))).unwrap();
+    let cloned: ActorRef<Till> = shop.client.lookup(shop.server.address(), "cloned").await.unwrap();
+    shop.till.pay(0).metadata("wait", "5000").send().unwrap();
+    cloned.pay(0).metadata("wait", "5000").send().unwrap();
+    let begun = Instant::now();
+    assert_eq!(cloned.pay(1).await, Ok(1));
+    assert!(begun.elapsed() < 10 * MS);
+}
+
+#[tokio::test(start_paused = true)]
+async fn stop_after_queue_waits_for_messages_in_interceptors() {
+    for shop in on_both_sides().await {
+        shop.till.pay(0).metadata("wait", "500").send().unwrap();
+        shop.till.pay(1).send().unwrap();
+        assert_eq!(ActorRef::stop_after_queue(&shop.till).await, Terminated::Stopped);
+        assert_eq!(shop.paid.items(), [0, 1]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiting_message_keeps_its_actor_and_those_in_its_arguments_alive() {
+    for is_guest in [false, true] {
+        let shop = Shop::start(|builder| if is_guest { builder.guests() } else { builder }.intercept(wait)).await;
+        let called = shop.till.drawer().await.unwrap();
+        let passed = shop.till.drawer().await.unwrap();
+        called.pay_into(passed, 7).metadata("wait", "3000").cast().await.unwrap();
+        drop(called);
+        assert_eq!(shop.paid.at_rest().await, [7]);
+        assert_eq!(shop.server.actor_count(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_of_a_service_keep_their_order_if_its_actor_is_replaced_during_a_check() {
+    let shop = Shop::with(wait).await;
+    let service: ActorRef<Till> = shop.client.service(shop.server.address(), "till").unwrap();
+    service.pay(0).await.unwrap();
+    let replace_and_call = async {
+        sleep(10 * MS).await;
+        shop.server.find::<Till>("till").unwrap().stop().await;
+        shop.server.register("till", &shop.server.spawn(Till(shop.paid.clone()))).unwrap();
+        service.pay(2).await
+    };
+    assert_eq!(tokio::join!(service.pay(1).metadata("wait", "100"), replace_and_call), (Ok(1), Ok(2)));
+    assert_eq!(shop.paid.items(), [0, 1, 2]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn the_order_holds_on_several_threads() {
+    for shop in on_both_sides().await {
+        for number in 0..500 {
+            let message = shop.till.pay(number);
+            let message = if number % 7 == 0 { message.metadata("wait", &(number % 3).to_string()) } else { message };
+            message.send().unwrap();
+        }
+        shop.till.pay(500).await.unwrap();
+        assert_eq!(shop.paid.items(), Vec::from_iter(0..=500));
+    }
+}
