@@ -7,6 +7,7 @@ mod by_key;
 mod firefox;
 mod follow;
 mod hidden_types;
+mod interceptors;
 mod live;
 mod references;
 mod retries;
