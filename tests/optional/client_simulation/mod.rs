@@ -1,8 +1,9 @@
 //! A seeded simulation of one client, whose references, connections, traffic and troubles are all drawn at random.
 //!
 //! `plan.rs` draws a run and `settings.rs` its limits. `world.rs` has its servers, `traffic.rs` its client, and `rules.rs` what
-//! must hold. `replica_rules.rs` has that for replicas.
+//! must hold. `replica_rules.rs` has that for replicas. `interceptors.rs` adds code around the calls.
 
+mod interceptors;
 mod parting;
 mod plan;
 mod replica_rules;
@@ -14,7 +15,7 @@ mod world;
 use distributed_actor::Limits;
 
 pub(crate) use self::plan::one_of;
-use self::{plan::Plan, rules::Verdict, traffic::History, world::World};
+use self::{interceptors::Manners, plan::Plan, rules::Verdict, traffic::History, world::World};
 
 #[test]
 fn messages_run_once_and_in_order_and_calls_succeed_again() {
@@ -37,6 +38,19 @@ fn replicas_repeat_only_idempotent_calls_and_their_results_are_true() {
     check_plans(plans(600), |_| Default::default(), replica_rules::check);
     check_plans(plans(300), settings::draw, replica_rules::check_truth);
     check_plans(plans(60), settings::draw_hasty, replica_rules::check_truth);
+}
+
+#[test]
+fn interceptors_that_wait_change_no_rule() {
+    let plans = actor_testkit::seeds(200).map(|seed| Plan { interceptors: Some(Manners::Orderly), ..Plan::draw(seed) });
+    check_plans(plans, |_| Default::default(), rules::check);
+}
+
+#[test]
+fn careless_interceptors_neither_repeat_a_call_nor_hide_that_it_ran() {
+    let plans = actor_testkit::seeds(150).map(Plan::draw).chain(actor_testkit::seeds(50).map(Plan::draw_replicas));
+    let plans = plans.map(|plan| Plan { interceptors: Some(Manners::Careless), ..plan });
+    check_plans(plans, |_| Default::default(), interceptors::check_truth);
 }
 
 #[test]

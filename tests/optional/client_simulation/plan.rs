@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::interceptors::Manners;
 use crate::random::Random;
 
 pub(super) const MS: Duration = Duration::from_millis(1);
@@ -12,6 +13,8 @@ pub(super) struct Plan {
     pub(super) reference: Reference,
     pub(super) way: Way,
     pub(super) has_credential: bool,
+    /// Not drawn, so that the recorded seeds keep their plans.
+    pub(super) interceptors: Option<Manners>,
     /// The time in one direction, for each of the two servers.
     pub(super) latencies: [Duration; 2],
     pub(super) is_slow_line: bool,
@@ -129,6 +132,7 @@ impl Plan {
             reference,
             way,
             has_credential: random.below(2) == 0,
+            interceptors: None,
             latencies,
             has_few_slots: random.below(6) == 0,
             is_slow_line: random.below(4) == 0,

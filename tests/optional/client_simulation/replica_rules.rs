@@ -36,7 +36,7 @@ pub(super) fn check_truth(_: &Plan, history: &History) -> Verdict {
 }
 
 /// The break of a connection excuses the messages from before the news of it.
-fn messages_run_or_are_reported(history: &History, ran: &BTreeSet<usize>) -> Verdict {
+pub(super) fn messages_run_or_are_reported(history: &History, ran: &BTreeSet<usize>) -> Verdict {
     let mut lost = 0;
     for (number, request) in history.requests.iter().enumerate() {
         let is_excused = history.breaks.iter().any(|time| request.at <= time.end + 500 * MS);

@@ -7,6 +7,7 @@ use futures::{FutureExt, StreamExt, TryStreamExt, future::join_all};
 use tokio::time::{Instant, sleep};
 
 use super::{
+    interceptors::{Drawn, Manners},
     plan::{MS, Reference, Traffic, Way, one_of},
     settings,
     world::{CREDENTIAL, Clerk, Records, SERVERS, World},
@@ -74,6 +75,11 @@ pub(super) async fn run(world: &World) -> History {
     let mut clerk = reference(world, &client).await;
     if plan.has_credential {
         clerk = ActorRef::with_credential(&clerk, CREDENTIAL);
+    }
+    if let Some(manners) = plan.interceptors {
+        for place in [0, 1] {
+            clerk = ActorRef::with_interceptor(&clerk, Drawn::new(manners, plan.seed, place));
+        }
     }
     let is_over = Cell::new(false);
     let mut breaks = Vec::new();
@@ -166,7 +172,9 @@ async fn reference(world: &World, client: &Node) -> ActorRef<Clerk> {
                 move |()| drop(service)
             }));
             let service = ActorRef::with_credential(&service, CREDENTIAL);
-            service.work(0, Duration::ZERO, Bytes::new()).await.unwrap();
+            while let Err(error) = service.work(0, Duration::ZERO, Bytes::new()).await {
+                assert_eq!(world.plan.interceptors, Some(Manners::Careless), "{error}");
+            }
             let server = world.records.lock().unwrap().runs.pop().unwrap().server;
             client.resolve(world.clerk(server).id()).unwrap()
         }
@@ -215,7 +223,8 @@ async fn make_requests(world: &World, clerk: &ActorRef<Clerk>, is_over: &Cell<bo
         Traffic::HastyCalls | Traffic::Mixed => None,
     };
     let mut begin = |kind, time, load| {
-        let is_idempotent = kind == Call && plan.reference == Reference::Replicas && pending.len() % 2 == 0;
+        let may_repeat = plan.reference == Reference::Replicas || plan.interceptors == Some(Manners::Careless);
+        let is_idempotent = kind == Call && may_repeat && pending.len() % 2 == 0;
         let kind = if is_idempotent { IdempotentCall } else { kind };
         let at = Instant::now();
         let timeout = if kind == HastyCall { plan.short_timeout() } else { LONG_TIMEOUT };

@@ -11,7 +11,10 @@ use distributed_actor::{
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use super::plan::{Event, MS, Plan, Reference, Way};
+use super::{
+    interceptors::Drawn,
+    plan::{Event, MS, Plan, Reference, Way},
+};
 use crate::switch::{SILENT, Switch};
 
 pub(super) const SERVERS: [&str; 2] = ["switch://a", "switch://b"];
@@ -116,6 +119,11 @@ impl World {
         builder = builder.limits(self.limits_of_servers.clone());
         if self.plan.has_credential {
             builder = builder.admit(|call| if call.credential() == Some(CREDENTIAL) { Ok(call) } else { Err("no") });
+        }
+        if let Some(manners) = self.plan.interceptors {
+            for place in [2, 3] {
+                builder = builder.intercept(Drawn::new(manners, self.plan.seed, place));
+            }
         }
         if self.plan.reference == Reference::Entity && place == 0 {
             builder = builder.entities::<Clerk>(self.store.clone());
