@@ -9,8 +9,11 @@ use std::{collections::HashMap, env, error::Error, io, sync::Arc, time::Duration
 
 use catalog_api::{Catalog, UnknownItem};
 use distributed_actor::{
-    ActorRef, CallError, Console, Limits, Node, NodeBuilder, SpawnOptions, distributed_actor, security::DevelopmentCa,
-    signal, transport::TlsTransport,
+    ActorRef, CallError, Console, Limits, Node, NodeBuilder, SpawnOptions, distributed_actor,
+    intercept::{Ended, Intercepted, Interceptor, Rejection},
+    security::DevelopmentCa,
+    signal,
+    transport::TlsTransport,
 };
 
 /// What the server and its clients share.
@@ -46,10 +49,27 @@ impl Catalog for Shelf {
     }
 }
 
+/// The token of the example's client. A real one is random, and comes from a login or a secret.
+const TOKEN: &str = "the token of the shop";
+
+struct Login {
+    /// Stands for a table of tokens in a database.
+    users: HashMap<&'static str, &'static str>,
+}
+
+impl Interceptor for Login {
+    async fn around(&self, mut call: Intercepted) -> Result<Ended, Rejection> {
+        let user = call.credential().and_then(|token| self.users.get(token));
+        call.set_user(user.ok_or(Rejection::unauthorized("unknown token"))?);
+        Ok(call.run().await)
+    }
+}
+
 async fn start_server(builder: NodeBuilder) -> Result<Node, Box<dyn Error>> {
     let mut limits = Limits::default();
     limits.queue_time_max = Duration::from_millis(500);
-    let node = builder.limits(limits).guests().start().await?;
+    let login = Login { users: HashMap::from([(TOKEN, "shop")]) };
+    let node = builder.limits(limits).guests().intercept(login).start().await?;
 
     let prices = HashMap::from([("tea", 350), ("milk", 120)]);
     let shelf = Shelf { prices: Arc::new(prices) };
@@ -85,6 +105,7 @@ async fn run_client(addresses: &[String]) -> Result<(), Box<dyn Error>> {
     let exit = tokio::spawn(signal::wait_for_exit());
     let node = Node::builder().from_env("CATALOG")?.start().await?;
     let catalog: ActorRef<dyn Catalog> = node.replicas(addresses, "catalog")?;
+    let catalog = ActorRef::with_credential(&catalog, TOKEN);
 
     while !exit.is_finished() {
         print_price(&catalog, "tea").await;
@@ -115,6 +136,8 @@ async fn run_test() -> Result<(), Box<dyn Error>> {
     let client = Node::builder().transport(transport).start().await?;
     let addresses: Vec<_> = servers.iter().map(Node::address).collect();
     let catalog: ActorRef<dyn Catalog> = client.replicas(addresses, "catalog")?;
+    assert!(catalog.price("tea".into()).await.is_err()); // it has no token
+    let catalog = ActorRef::with_credential(&catalog, TOKEN);
     print_price(&catalog, "tea").await;
     print_price(&catalog, "gold").await;
 

@@ -81,6 +81,8 @@ pages! {
 #[doc = include_str!("../actor-core/src/examples/delegated.md")]
 #[doc = include_str!("../actor-core/src/examples/metadata.md")]
 #[doc = include_str!("../actor-core/src/examples/user.md")]
+#[doc = include_str!("../actor-core/src/examples/interceptor.md")]
+#[doc = include_str!("../actor-core/src/examples/with_interceptor.md")]
 #[doc = include_str!("../actor-core/src/examples/transform.md")]
 #[doc = include_str!("../actor-transport/src/examples/register.md")]
 #[doc = include_str!("../actor-transport/src/examples/spawn_with.md")]

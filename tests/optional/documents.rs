@@ -12,6 +12,7 @@ pages! {
     entities: "../../docs/entities.md";
     gateway: "../../docs/gateway.md";
     grpc: "../../docs/grpc.md";
+    interceptors: "../../docs/interceptors.md";
     observability: "../../docs/observability.md";
     pages: "../../docs/pages.md";
     processes: "../../docs/processes.md";
