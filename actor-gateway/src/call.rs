@@ -136,6 +136,7 @@ async fn call_intercepted(
     let begin = |mut call: IncomingCall, user: Option<&str>| {
         if let Some(user) = user {
             call.repeat = options.repeat_of(user).map(Box::new);
+            options.lease.iter().for_each(|lease| shared.leases.assign(lease, user));
         }
         actor.begin_call(method, arguments, written, call, json, shared.judge.clone())
     };

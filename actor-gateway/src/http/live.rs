@@ -15,7 +15,10 @@ use crate::{
     call::{Encoding, UntilEnd, try_call},
     catalog::{entities::Entities, failure::Failure, options::Options},
     http::{endpoint::Endpoint, events::event_text},
-    server::{lease::SentItems, shared::Shared},
+    server::{
+        lease::{Lease, SentItems},
+        shared::Shared,
+    },
 };
 
 /// Subscribes to a method. The first event is left out if it is the client's last one, which had the id `seen`.
@@ -23,7 +26,7 @@ use crate::{
 /// An error of the method ends the stream, unless the client `goes_on` after it.
 pub(crate) async fn subscribe(
     shared: &Arc<Shared>,
-    (entities, actor): (&Entities, &NamedActor),
+    (entities, actor, lease): (&Entities, &NamedActor, Option<&Lease>),
     endpoint: &Arc<Endpoint>,
     arguments: Bytes,
     mut options: Options,
@@ -38,6 +41,9 @@ pub(crate) async fn subscribe(
         let letting_in = actor.let_in(endpoint.info, arguments.len(), options.to_call(shared), options.token());
         let passed = letting_in.await.map_err(|error| Failure::of_system(&error))?;
         options.adopt(&passed);
+        if let (Some(lease), Some(user)) = (lease, &passed.user) {
+            shared.leases.assign(lease, user);
+        }
         timeout = passed.header.end().saturating_duration_since(now());
         observer = Some(passed.observer);
     }

@@ -268,8 +268,8 @@ async fn answer(
     };
     #[cfg(feature = "entities")]
     if is_live && let Some((entities, _)) = &entity {
-        let entity = (*entities, &actor);
         let lease = options.lease.take();
+        let entity = (*entities, &actor, lease.as_ref());
         let goes_on = accepted(&head.headers).starts_with(b"text/event-stream; errors=events");
         let events = crate::http::live::subscribe(
             shared,
@@ -280,7 +280,8 @@ async fn answer(
             seen.as_deref(),
             goes_on,
         );
-        return Ok(Events::respond(Options::hold(lease, Box::pin(events).await?, permit), reader));
+        let events = Box::pin(events).await?;
+        return Ok(Events::respond(Options::hold(lease, events, permit), reader));
     }
     let arguments = Encoded::new(arguments.into(), Vec::new());
     let mut result =

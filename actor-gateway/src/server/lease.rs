@@ -8,7 +8,7 @@ use std::{
     collections::HashMap,
     pin::Pin,
     sync::{
-        Arc, Mutex, Weak,
+        Arc, Mutex, OnceLock, Weak,
         atomic::{AtomicU64, Ordering},
     },
     task::{Context, Poll, Waker},
@@ -53,10 +53,10 @@ impl Leases {
         expires: Option<Instant>,
         counted: Counted,
     ) -> Result<Lease, Failure> {
-        let user = user.map(|user| (self.clone(), Arc::from(user)));
+        let user = user.map_or_else(OnceLock::new, |user| OnceLock::from((self.clone(), Arc::from(user))));
         let state = LeaseState { counted: Some(counted), ..LeaseState::default() };
         let shared = Arc::new(SharedLease { user, state: Mutex::new(state) });
-        if let Some((_, user)) = &shared.user {
+        if let Some((_, user)) = shared.user.get() {
             let mut open = lock(&self.open);
             if open.get(user).map_or(0, HashMap::len) >= limit {
                 let why = format!("the user has {limit} open streams already (see `Gateway::streams_per_user_max`)");
@@ -66,6 +66,15 @@ impl Leases {
             open.entry(user.clone()).or_default().insert(shared.address(), Arc::downgrade(&shared));
         }
         Ok(Lease { shared, expires, keeper: None })
+    }
+
+    /// Lists a lease under the user whom an interceptor has named, unless the hook has named one.
+    pub(crate) fn assign(self: &Arc<Self>, lease: &Lease, user: &str) {
+        let user = Arc::<str>::from(user);
+        let shared = &lease.shared;
+        if shared.user.set((self.clone(), user.clone())).is_ok() {
+            lock(&self.open).entry(user).or_default().insert(shared.address(), Arc::downgrade(shared));
+        }
     }
 
     /// Ends all leases and sockets of a user, and returns the number of leases.
@@ -98,8 +107,8 @@ pub(crate) struct Lease {
 
 /// The part of a lease that its stream shares with the keeper's task and with `Leases`, so that either can end it.
 struct SharedLease {
-    /// The table that lists this lease, and the user under which it does. `None` if the request has no user.
-    user: Option<(Arc<Leases>, Arc<str>)>,
+    /// The table that lists this lease, and the user under which it does. Empty if the request has no user.
+    user: OnceLock<(Arc<Leases>, Arc<str>)>,
     state: Mutex<LeaseState>,
 }
 
@@ -191,7 +200,7 @@ impl SharedLease {
     /// Ends the lease. After a 401, the stream is kept unread for `RENEWAL_TIME`, so that its user stays in
     /// `ctx.present()` while the client renews its token.
     fn lapse(&self, failure: Failure) {
-        let may_return = self.user.is_some() && failure.status() == StatusCode::UNAUTHORIZED;
+        let may_return = self.user.get().is_some() && failure.status() == StatusCode::UNAUTHORIZED;
         let items = self.end(failure);
         if may_return && let Some(items) = items {
             tokio::spawn(async move {
@@ -219,7 +228,7 @@ impl SharedLease {
 
     /// Removes the lease from those of its user, so that it no longer counts against their limit.
     fn unlist(&self) {
-        let Some((leases, user)) = &self.user else { return };
+        let Some((leases, user)) = self.user.get() else { return };
         let mut open = lock(&leases.open);
         let Some(user_leases) = open.get_mut(user) else { return };
         let was_listed = user_leases.remove(&self.address()).is_some();

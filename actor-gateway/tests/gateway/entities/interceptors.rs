@@ -6,7 +6,7 @@ use std::{
 };
 
 use distributed_actor::{
-    ActorRef, Context, Gateway, MemoryStore, Node, NodeBuilder, distributed_actor,
+    ActorRef, Context, Gateway, MemoryStore, Node, NodeBuilder, Streaming, distributed_actor,
     intercept::{Ended, Intercepted, Interceptor, Rejection},
 };
 use serde::{Deserialize, Serialize};
@@ -123,6 +123,16 @@ impl Vault {
 
     #[distributed]
     fn knock(&self) {}
+
+    #[distributed]
+    fn is_locked(&self) -> bool {
+        true
+    }
+
+    #[distributed]
+    fn alarms(&self) -> Streaming<u32> {
+        Streaming::new(futures::stream::pending())
+    }
 }
 
 #[tokio::test]
@@ -193,4 +203,16 @@ async fn a_shutdown_lets_a_call_finish_that_waits_in_an_interceptor() {
     };
     let (answer, ()) = tokio::join!(ask(web, post("/boards/a/add", "any"), r#"{"n":1}"#), shut_down);
     assert_eq!(answer, (200, "1".into()));
+}
+
+#[tokio::test]
+async fn a_logout_ends_the_streams_of_a_user_whom_an_interceptor_has_named() {
+    let node = Node::builder().intercept(log_in).entities::<Vault>(MemoryStore::new()).start().await.unwrap();
+    let gateway = Gateway::new(&node).expose_entities::<Vault>("vaults").serve("127.0.0.1:0").await.unwrap();
+    let web = Web(gateway.address());
+    let mut open = Vec::new();
+    for (method, token) in [("is_locked", "anna.1"), ("alarms", "anna.2"), ("is_locked", "ben.1")] {
+        open.push(Events::open(web, get(&format!("/vaults/a/{method}"), token)).await);
+    }
+    assert_eq!([gateway.end_streams("anna"), gateway.end_streams("ben")], [2, 1]);
 }
