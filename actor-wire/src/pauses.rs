@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::SystemError;
+
 /// Pauses that double until they reach a maximum.
 #[derive(Debug, Clone)]
 pub struct Pauses {
@@ -30,6 +32,11 @@ impl Pauses {
         let pause = self.next;
         self.next = self.longest.min(pause.saturating_mul(2));
         pause
+    }
+
+    /// Returns the next pause, or the one that the error asks for if that is longer.
+    pub fn take_after(&mut self, error: Option<&SystemError>) -> Duration {
+        self.take().max(error.and_then(SystemError::retry_after).unwrap_or_default())
     }
 }
 

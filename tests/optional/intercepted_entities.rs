@@ -256,3 +256,22 @@ async fn the_calls_of_a_reference_with_an_interceptor_follow_entities_that_leave
     };
     tokio::join!(calls, join_and_leave);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_live_value_keeps_the_pause_of_a_rate_limit() {
+    // The number of further calls that are rejected.
+    let rejections = Arc::new(AtomicU32::new(0));
+    let left = rejections.clone();
+    let limit = move |mut call: Intercepted| {
+        let is_rejected = left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok();
+        async move { if is_rejected { Err(Rejection::too_many(60 * SECOND)) } else { Ok(call.run().await) } }
+    };
+    let (server, wallet) = start(|builder| builder.intercept(limit)).await;
+    let mut totals = ActorRef::with_interceptor(&wallet, token("anna.1")).total().live().await.unwrap();
+    assert_eq!(totals.next().await.unwrap().unwrap(), 0);
+    rejections.store(1, SeqCst);
+    let begun = Instant::now();
+    server.entity::<Wallet>("shared").pay(1).await.unwrap();
+    assert_eq!(totals.next().await.unwrap().unwrap(), 1);
+    assert!((60 * SECOND..61 * SECOND).contains(&begun.elapsed()), "{:?}", begun.elapsed());
+}

@@ -326,7 +326,7 @@ async fn repeat_untyped<S: ActorSystem>(
         }
         // A call that may have run is repeated only if the actor stores its results, and so recognizes the repeat.
         let is_harmless = !may_have_run || system.stores_results(id);
-        let pause = pauses.take().max(known.and_then(SystemError::retry_after).unwrap_or_default());
+        let pause = pauses.take_after(known);
         // The timers of a runtime that has ended complete at once, so there would be no pauses.
         let is_late = after(pause) >= deadline || now_or_never(system.sleep_until(deadline).as_mut()).is_some();
         let is_out_of_time = (is_late && is_transient(&error)) || matches!(known, Some(SystemError::Deadline { .. }));

@@ -284,6 +284,7 @@ impl Watching {
             // A stream that was open ends with many kinds of errors, and the next attempt shows whether they last.
             let error = if has_worked { None } else { error };
             let is_over = error.as_ref().is_some_and(|error| !is_transient(error));
+            let pause = pauses.take_after(error.as_ref());
             self.publish(FeedState { session, error, ..FeedState::default() });
             if is_over {
                 return;
@@ -291,7 +292,7 @@ impl Watching {
             if has_worked {
                 pauses = Pauses::OF_CALLS;
             } else {
-                sleep(pauses.take()).await;
+                sleep(pause).await;
             }
         }
     }

@@ -136,7 +136,7 @@ where
             match before(moved.as_mut(), self.query.call_at(&place)).await {
                 Some(Err(CallError::System(error))) if is_transient(&error) => {
                     self.error = Some(error);
-                    before(moved, sleep(pauses.take())).await;
+                    before(moved, sleep(pauses.take_after(self.error.as_ref()))).await;
                 }
                 Some(result) => return result,
                 None if states.has_changed().is_err() => return Err(states.borrow().end().into()),

@@ -224,8 +224,9 @@ impl Evaluating {
                     }
                     Some(Err(error)) if !is_transient(&error) => return error,
                     Some(Err(error)) => {
+                        let pause = pauses.take_after(Some(&error));
                         self.statuses.send_modify(|status| status.error = Some(error));
-                        before(moved, sleep(pauses.take())).await;
+                        before(moved, sleep(pause)).await;
                         continue;
                     }
                     None => continue,
