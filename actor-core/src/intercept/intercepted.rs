@@ -38,8 +38,11 @@ impl Intercepted {
 
     /// Passes the call on to the next interceptor, or else to its method, and waits until it has ended.
     ///
-    /// The call first waits until the earlier calls to the same actor have passed their interceptors. The method runs in the
+    /// The call first waits until the earlier calls to the same actor have got as far, or were rejected. The method runs in the
     /// `tracing` span in which this is awaited.
+    ///
+    /// **Take a permit or a lock that you hold across `run` before any other await of the interceptor.** Otherwise a later call
+    /// may get it first, and then wait for an earlier call that needs it. So give a login and a limit an interceptor each.
     ///
     /// **On a server,** the reply leaves as soon as the method has ended, or an inner interceptor has rejected the call. A second
     /// `run` only returns that end again.

@@ -11,7 +11,7 @@ use super::{
     interceptor::Interceptors,
     record::Repeats,
     run::Run,
-    state::{Shared, Stage, State, Waking, end},
+    state::{Shared, Stage, State, Waking, end, wake_others},
 };
 use crate::{ActorId, Header, MethodInfo, MethodTypes, SystemError};
 
@@ -70,7 +70,10 @@ pub enum Waiting {
     /// The end of an attempt.
     ForAttempt,
     /// An interceptor, or the call's turn. The node has to limit this time.
-    ForInterceptors,
+    ForInterceptors {
+        /// The position of the innermost interceptor that the call has entered.
+        entered: usize,
+    },
 }
 
 /// A call that has passed its interceptors.
@@ -103,6 +106,20 @@ impl Interception {
         Self(Run::new(Shared::new(call, header), 0))
     }
 
+    /// Returns what interceptors cannot change of the call.
+    #[must_use]
+    pub fn call(&self) -> &InterceptedCall {
+        &self.0.shared.call
+    }
+
+    /// Lets the call enter the interceptors up to this position only. At first it may enter all.
+    pub fn set_turn(&mut self, position: usize) {
+        let mut state = self.0.shared.state();
+        if mem::replace(&mut state.turn, position) < position {
+            wake_others(state);
+        }
+    }
+
     /// Returns the header before any interceptor has changed it.
     #[must_use]
     pub fn header(&self) -> &Header {
@@ -124,7 +141,11 @@ impl Interception {
             store_waker(&mut state.node, cx.waker());
         }
         let unwoken = state.unwoken.take();
-        drop(state);
+        if matches!(next, Ok(Step::Finished(_))) {
+            wake_others(state);
+        } else {
+            drop(state);
+        }
         wake(unwoken);
         next
     }
@@ -152,7 +173,7 @@ impl Interception {
                 state.record.begin_attempt();
                 Ok(Step::Begin(attempt))
             }
-            Stage::Wanted(..) | Stage::Idle => Err(Waiting::ForInterceptors),
+            Stage::Wanted(..) | Stage::Idle => Err(Waiting::ForInterceptors { entered: state.entered }),
         }
     }
 
@@ -164,7 +185,10 @@ impl Interception {
         state.record.give_up();
         match state.stage {
             Stage::Wanted(..) => self.0.shared.fail(state, Arc::new(error)),
-            Stage::Idle => state.interruption = Some(Arc::new(error)),
+            Stage::Idle => {
+                state.interruption = Some(Arc::new(error));
+                wake_others(state);
+            }
             Stage::Running => {}
         }
     }

@@ -14,6 +14,7 @@ use crate::{ActorRef, ActorSystem, BoxFuture, Callable, Header, call::target::Re
 ///
 /// The interceptors of different calls run side by side, and must not block their thread. Their time counts towards the call's
 /// deadline. One that still waits at the deadline is dropped, and those around it get the error from [`Intercepted::run`].
+/// For a one-way message without a timeout, that happens after the node's `call_timeout`.
 ///
 /// An interceptor cannot make a call run twice, unless its method is `idempotent`. Once the method may have run, the caller
 /// gets that result, whatever the interceptor returns. A panic before that fails the call with `Unauthorized`.
@@ -71,6 +72,12 @@ impl Interceptors {
         header.rare.as_ref()?.interceptors.as_ref()?.get()
     }
 
+    /// Returns the number of interceptors.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+
     pub(super) fn get(&self, position: usize) -> Option<&Arc<dyn AnyInterceptor>> {
         self.0.get(position)
     }
@@ -91,11 +98,12 @@ impl<A: ?Sized + Callable<System: InterceptingSystem>> ActorRef<A> {
     /// Returns a reference to the same actor, whose calls, messages and live values pass `interceptor`.
     ///
     /// Clones of the reference have the interceptor, and so does its conversion to a protocol. A copy in a message to another
-    /// node does not. If the reference has interceptors already, the new one runs around them.
+    /// node does not, and `register` and `retain` ignore it. If the reference has interceptors already, the new one runs around them.
     ///
     /// - The calls through the reference and its clones keep their order, except for those that an interceptor repeats. Calls
     ///   through other references do not wait for them. So an interceptor may call the same actor through the plain reference.
-    /// - The calls are encoded even if the actor is local. So methods under `#[local]` need the plain reference.
+    /// - The calls are encoded even if the actor is local. So methods under `#[local]` need the plain reference. A credential
+    ///   that such a reference was given before its first interceptor is gone.
     /// - An interceptor that waits may go on in another task. Read tokio's task-locals before the first await.
     /// - Each attempt of an [`exactly_once`](crate::Call::exactly_once) call passes the interceptor.
     /// - Each live value has a subscription of its own. It passes the interceptor when it begins, and so does each of its reads.

@@ -57,7 +57,7 @@ impl<S: Borrow<Arc<Shared>>> Run<S> {
         let shared: &Arc<Shared> = (*shared).borrow();
         let polled = match phase {
             Phase::New => phase.begin(shared, *position, ends, changes, cx),
-            Phase::Intercepting(_) => phase.intercept(shared, *ends, changes, cx),
+            Phase::Intercepting(_) => phase.intercept(shared, *position, *ends, changes, cx),
             Phase::Waiting { .. } => phase.wait(&mut shared.state(), *ends, cx),
             Phase::Over => return Poll::Pending,
         };
@@ -102,14 +102,24 @@ impl Phase {
         if !matches!(state.stage, Stage::Idle) {
             return self.begin_to_wait(&mut state, cx);
         }
+        if !state.has_interrupted_run
+            && let Some(error) = state.interruption.take()
+        {
+            state.has_interrupted_run = true;
+            return Poll::Ready(settle(shared, state, *ends, Err(error)));
+        }
         if !state.record.is_open() {
             return Poll::Ready(state.record.result());
         }
         if let Some(interceptor) = shared.call.interceptors.get(position) {
+            if position > state.turn {
+                state.wake_at_change(cx.waker());
+                return Poll::Pending;
+            }
             drop(state);
             let call = Intercepted::new(shared.clone(), position + 1, changes.clone());
             *self = Self::Intercepting(interceptor.clone().around_boxed(call));
-            return self.intercept(shared, *ends, changes, cx);
+            return self.intercept(shared, position, *ends, changes, cx);
         }
         state.stage = Stage::Wanted(changes.clone(), span_of_caller());
         let waiting = self.begin_to_wait(&mut state, cx);
@@ -123,6 +133,7 @@ impl Phase {
     fn intercept(
         &mut self,
         shared: &Shared,
+        position: usize,
         ends: u32,
         changes: &mut Option<Arc<Changes>>,
         cx: &mut Context<'_>,
@@ -130,7 +141,7 @@ impl Phase {
         let Self::Intercepting(around) = self else { return Poll::Pending };
         let returned = match catch_panic(|| around.as_mut().poll(cx)) {
             Ok(Poll::Ready(returned)) => returned.map(drop).map_err(|rejection| rejection.0),
-            Ok(Poll::Pending) => match shared.state().interruption.take() {
+            Ok(Poll::Pending) => match note_wait(shared, position) {
                 Some(error) => Err(error),
                 None => return Poll::Pending,
             },
@@ -169,6 +180,21 @@ impl Phase {
         }
         Poll::Ready(state.record.result_since(ends))
     }
+}
+
+/// Notes that the interceptor at this position waits. Returns the error that interrupts it, if there is one.
+#[inline]
+fn note_wait(shared: &Shared, position: usize) -> Option<Arc<SystemError>> {
+    let mut state = shared.state();
+    let interruption = state.interruption.take();
+    if position > state.entered {
+        state.entered = position;
+        // The node lets the next call enter, even if this is another task.
+        let node = state.node.take();
+        drop(state);
+        wake(node);
+    }
+    interruption
 }
 
 /// Records what an interceptor has returned. Returns the result of the run that has called it after `ends` ends.

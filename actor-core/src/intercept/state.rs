@@ -30,12 +30,18 @@ pub(super) struct Shared {
 pub(super) struct State {
     pub(super) record: Record,
     pub(super) stage: Stage,
+    /// The position of the innermost interceptor that the call may enter. Those behind it wait for earlier calls.
+    pub(super) turn: usize,
+    /// The position of the innermost interceptor that has begun to wait.
+    pub(super) entered: usize,
     /// The first end of a call that has had no attempt, until the node takes it.
     pub(super) refusal: Option<Arc<SystemError>>,
     /// Set when a client's running attempt is given up, until the node takes it.
     pub(super) has_abandoned: bool,
     /// The innermost interceptor that waits takes this error, and is dropped.
     pub(super) interruption: Option<Arc<SystemError>>,
+    /// `true` once a `run` has taken an interruption. Only one may, or a loop of them would never be dropped.
+    pub(super) has_interrupted_run: bool,
     /// What the interceptor has set that has ended last.
     pub(super) handed_back: Option<Arc<Changes>>,
     /// Wakes the task that polls the outermost interceptor. It is set each time that task begins to wait.
@@ -44,6 +50,7 @@ pub(super) struct State {
     pub(super) waiters: u32,
     /// Wakes the first of these runs, which is nearly always the only one.
     first_waiter: Option<Waker>,
+    /// Wake the others, and the runs that wait for their turn.
     other_waiters: Vec<Waker>,
     /// The first waiter of an attempt that has ended, if it has neither seen that nor been woken.
     pub(super) unwoken: Option<Waker>,
@@ -63,9 +70,12 @@ impl Shared {
         let state = State {
             record: Record::new(call.repeats),
             stage: Stage::Idle,
+            turn: usize::MAX,
+            entered: 0,
             refusal: None,
             has_abandoned: false,
             interruption: None,
+            has_interrupted_run: false,
             handed_back: None,
             node: None,
             waiters: 0,
@@ -120,10 +130,19 @@ pub(super) fn end(mut state: MutexGuard<'_, State>, end: End, waking: Waking) {
         Waking::All => node = state.node.take(),
         Waking::AfterPoll => mem::swap(&mut state.unwoken, &mut first),
     }
-    let others = mem::take(&mut state.other_waiters);
-    drop(state);
+    wake_others(state);
     wake(node);
     wake(first);
+}
+
+/// Releases the lock, and wakes all waiting runs but the first waiter of an attempt.
+#[inline]
+pub(super) fn wake_others(mut state: MutexGuard<'_, State>) {
+    if state.other_waiters.is_empty() {
+        return;
+    }
+    let others = mem::take(&mut state.other_waiters);
+    drop(state);
     others.into_iter().for_each(Waker::wake);
 }
 
@@ -133,7 +152,14 @@ impl State {
     pub(super) fn wake_at_end(&mut self, waker: &Waker, is_first: bool) {
         if is_first {
             store_waker(&mut self.first_waiter, waker);
-        } else if !self.other_waiters.iter().any(|known| known.will_wake(waker)) {
+        } else {
+            self.wake_at_change(waker);
+        }
+    }
+
+    /// Has `waker` woken at the next end, or by `wake_others`.
+    pub(super) fn wake_at_change(&mut self, waker: &Waker) {
+        if !self.other_waiters.iter().any(|known| known.will_wake(waker)) {
             self.other_waiters.push(waker.clone());
         }
     }

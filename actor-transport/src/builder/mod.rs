@@ -436,7 +436,7 @@ impl NodeBuilder {
     ///
     /// An interceptor can await, for example to look a token up. It sees a call after [`authorize`](Self::authorize) and
     /// [`admit`](Self::admit), and before its arguments are decoded or its entity is loaded. Like them, it also sees calls that
-    /// lead nowhere, so a rejected caller does not learn which actors and methods exist.
+    /// lead nowhere, so a rejected node does not learn which actors and methods exist.
     ///
     /// - A stream passes once, with its call. A subscription to a live value passes when it begins. If it comes from another
     ///   node, each of its reads passes, too.
@@ -446,8 +446,8 @@ impl NodeBuilder {
     /// - The calls that members of a cluster make for each other have no token. Let them in by their
     ///   [`peer`](actor_core::Intercepted::peer).
     ///
-    /// Calls that wait in an interceptor count towards the limits of their connection, and a shutdown waits for them. An
-    /// interceptor that learns of a call's end after its deadline has [`call_timeout`](Self::call_timeout) to finish.
+    /// Calls that wait in an interceptor count towards the limits of their connection, and a shutdown waits for them. After
+    /// a call's end, its interceptors have at least [`call_timeout`](Self::call_timeout) to finish.
     ///
     /// ```
     /// # use actor_core::Intercepted;

@@ -106,11 +106,24 @@ async fn a_message_outlasts_its_connection_in_an_interceptor() {
 async fn a_message_that_outlasts_the_time_of_a_shutdown_is_a_dead_letter() {
     let lines = List::default();
     let shop = Shop::start(|builder| builder.intercept(log(&lines)).intercept(wait)).await;
-    shop.till.pay(0).metadata("wait", "3600000").cast().await.unwrap();
+    shop.till.pay(0).metadata("wait", "3600000").timeout(60 * SECOND).cast().await.unwrap();
     sleep(10 * MS).await;
     let begun = Instant::now();
     shop.server.shutdown().await;
     assert!(begun.elapsed() < Limits::default().drain_time_max + 3 * SECOND, "{:?}", begun.elapsed());
     assert_eq!((shop.server.dead_letters(), lines.items()), (1, vec!["- pay ShuttingDown".to_owned()]));
     assert!(shop.paid.at_rest().await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_whose_check_hangs_is_a_dead_letter_after_the_timeout_of_a_call() {
+    for is_on_server in [true, false] {
+        let shop = Shop::start(|builder| if is_on_server { builder.intercept(wait) } else { builder }).await;
+        let till = if is_on_server { shop.till.clone() } else { ActorRef::with_interceptor(&shop.till, wait) };
+        till.pay(0).metadata("wait", "3600000").send().unwrap();
+        sleep(5 * SECOND).await;
+        assert_eq!(till.pay(1).await, Ok(1));
+        assert_eq!(shop.paid.at_rest().await, [1]);
+        assert_eq!(if is_on_server { &shop.server } else { &shop.client }.dead_letters(), 1);
+    }
 }

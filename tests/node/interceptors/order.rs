@@ -1,10 +1,19 @@
 //! Calls keep their order, although their checks run side by side.
 
-use distributed_actor::{ActorRef, Terminated};
-use futures::{FutureExt, future::join_all};
-use tokio::time::{Instant, sleep};
+use std::sync::Arc;
 
-use super::{List, MS, SECOND, Shop, Till, wait};
+use distributed_actor::{
+    ActorRef, SystemError, Terminated,
+    intercept::{Intercepted, Interceptor, Rejection},
+};
+use futures::{FutureExt, future::join_all};
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, sleep},
+};
+
+use super::{List, MS, SECOND, Shop, Till, log, wait};
+use crate::support::system;
 
 /// Returns a shop for each side on which the interceptor `wait` can be.
 async fn on_both_sides() -> [Shop; 2] {
@@ -118,4 +127,85 @@ async fn the_order_holds_on_several_threads() {
         shop.till.pay(500).await.unwrap();
         assert_eq!(shop.paid.items(), Vec::from_iter(0..=500));
     }
+}
+
+/// Lets this many calls run at a time. The others wait.
+fn limit(permits: usize) -> impl Interceptor {
+    let permits = Arc::new(Semaphore::new(permits));
+    move |mut call: Intercepted| {
+        let permits = permits.clone();
+        async move {
+            let _permit = permits.acquire().await.unwrap();
+            Ok(call.run().await)
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_limit_behind_a_check_gives_its_permits_in_the_order_of_the_calls() {
+    for is_on_server in [true, false] {
+        let shop =
+            Shop::start(|builder| if is_on_server { builder.intercept(wait).intercept(limit(2)) } else { builder })
+                .await;
+        let limited = ActorRef::with_interceptor(&ActorRef::with_interceptor(&shop.till, limit(2)), wait);
+        let till = if is_on_server { &shop.till } else { &limited };
+        let begun = Instant::now();
+        // The first check is the slowest.
+        let pay = |number: u32| till.pay(number).metadata("wait", &(100 - number).to_string());
+        (0..10).try_for_each(|number| pay(number).send()).unwrap();
+        assert!(join_all((10..20).map(pay)).await.iter().all(Result::is_ok));
+        assert!(begun.elapsed() < 200 * MS);
+        assert_eq!(shop.paid.items(), Vec::from_iter(0..20));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_limit_around_a_check_serves_callers_on_several_threads() {
+    let shop = Shop::start(|builder| builder).await;
+    let check = async |mut call: Intercepted| {
+        tokio::task::yield_now().await;
+        Ok(call.run().await)
+    };
+    let till = ActorRef::with_interceptor(&ActorRef::with_interceptor(&shop.till, check), limit(1));
+    let callers = (0..8).map(|_| {
+        let till = till.clone();
+        tokio::spawn(async move {
+            for number in 0..200 {
+                till.pay(number).await.unwrap();
+            }
+        })
+    });
+    assert!(join_all(callers).await.iter().all(Result::is_ok));
+    assert_eq!(shop.paid.items().len(), 1600);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_waits_for_its_turn_at_an_inner_interceptor_ends_at_its_deadline() {
+    let lines = List::default();
+    let shop = Shop::start(|builder| builder.intercept(log(&lines)).intercept(wait).intercept(limit(2))).await;
+    let slow = shop.till.pay(0).metadata("wait", "2000");
+    let (slow, hasty) = tokio::join!(slow, shop.till.pay(1).timeout(SECOND));
+    assert!(slow.is_ok() && matches!(system(hasty), SystemError::Deadline { .. }));
+    assert_eq!(shop.paid.at_rest().await, [0]);
+    assert_eq!(lines.items(), ["- pay Deadline", "- pay ok"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_is_repeated_after_a_rejection_waits_for_no_earlier_one() {
+    let shop = Shop::start(|builder| builder).await;
+    let reject_once = async |call: Intercepted| {
+        if call.metadata("try") == Some("first") {
+            return Err(Rejection::overloaded("busy"));
+        }
+        wait(call).await
+    };
+    let retry = async |mut call: Intercepted| {
+        let _ = call.run().await;
+        call.set_metadata("try", "second");
+        Ok(call.run().await)
+    };
+    let till = ActorRef::with_interceptor(&shop.till, limit(2));
+    let till = ActorRef::with_interceptor(&ActorRef::with_interceptor(&till, reject_once), retry);
+    let paid = tokio::join!(till.pay(0).metadata("wait", "2000"), till.pay(1).metadata("try", "first"));
+    assert_eq!((paid, shop.paid.items()), ((Ok(0), Ok(1)), vec![1, 0]));
 }

@@ -55,7 +55,7 @@ async fn a_log_sees_calls_that_expire_in_the_queue_or_in_an_interceptor() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_interceptor_that_hears_of_a_missed_deadline_has_time_to_record_it() {
+async fn an_interceptor_has_time_to_record_an_end_however_short_the_timeout_is() {
     let lines = List::default();
     let written = lines.clone();
     let audit = move |mut call: Intercepted| {
@@ -70,6 +70,8 @@ async fn an_interceptor_that_hears_of_a_missed_deadline_has_time_to_record_it() 
     let shop = Shop::start(|builder| builder.intercept(audit).intercept(wait)).await;
     assert!(shop.till.pay(1).metadata("wait", "5000").timeout(SECOND).await.is_err());
     assert_eq!(lines.at_rest().await, [Some("Deadline")]);
+    assert_eq!(shop.till.pay(2).timeout(20 * MS).await, Ok(2));
+    assert_eq!(lines.at_rest().await, [Some("Deadline"), None]);
 }
 
 #[tokio::test(start_paused = true)]

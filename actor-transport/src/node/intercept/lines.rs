@@ -1,7 +1,8 @@
 //! Keeps the calls to one actor in order, while their interceptors run side by side.
 //!
-//! A call that has to wait takes a *place* in the *line* of its actor, and goes on when that place is the first. Most calls
-//! never wait. They take no place, as long as no other call has one.
+//! A call that has to wait takes a *place* in a *line* for each *gate* that it has yet to pass. There is a gate before each inner
+//! interceptor, and a last one before the actor. Without the inner gates, a later call could take the last permit of a limit,
+//! and then wait for an earlier call that needs it. Most calls never wait, and take no place.
 
 use std::{
     collections::BTreeMap,
@@ -15,10 +16,19 @@ use std::{
 };
 
 use actor_core::ActorId;
-use actor_wire::{lock, store_waker};
+use actor_wire::lock;
 
-/// Identifies a line: an actor, and a number for those of its callers that wait for each other.
-pub(super) type LineKey = (ActorId, usize);
+/// The gate before the actor. Any other has the position of its interceptor as its number.
+pub(super) const LAST_GATE: usize = usize::MAX;
+
+/// Identifies a line.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LineKey {
+    pub(super) actor: ActorId,
+    /// Stands for those callers of the actor that wait for each other.
+    pub(super) callers: usize,
+    pub(super) gate: usize,
+}
 
 #[derive(Default)]
 pub(super) struct Lines {
@@ -37,18 +47,10 @@ struct Table {
 
 #[derive(Default)]
 struct Line {
-    places: BTreeMap<u64, Waiters>,
+    /// For each place, the tasks that are woken when it is left.
+    places: BTreeMap<u64, Vec<Waker>>,
     /// The length of all arguments.
     bytes: u64,
-}
-
-/// The tasks that wait for one place.
-#[derive(Default)]
-struct Waiters {
-    /// Woken when the place becomes the first.
-    own: Option<Waker>,
-    /// Woken when the place is left.
-    others: Vec<Waker>,
 }
 
 /// The place of a call. Dropping it lets the next call go on.
@@ -58,6 +60,10 @@ pub(super) struct Place {
     number: u64,
     bytes: u64,
 }
+
+/// Stands for the places that were taken before some moment.
+#[derive(Clone, Copy)]
+pub(super) struct Earlier(u64);
 
 impl Lines {
     /// Returns the number of calls in a line, and the length of their arguments.
@@ -69,13 +75,28 @@ impl Lines {
         lock(&self.table).lines.get(key).map_or((0, 0), |line| (line.places.len(), line.bytes))
     }
 
+    /// Returns the places that are taken now, or `None` if this line has none.
+    #[inline]
+    pub(super) fn earlier(&self, key: &LineKey) -> Option<Earlier> {
+        if !self.has_any.load(Ordering::Acquire) {
+            return None;
+        }
+        let table = lock(&self.table);
+        table.lines.contains_key(key).then_some(Earlier(table.next_number))
+    }
+
+    /// Returns `true` if the earlier places of a line are left. Otherwise `waker` is woken when that may have changed.
+    pub(super) fn are_left(&self, key: &LineKey, earlier: Earlier, waker: &Waker) -> bool {
+        lock(&self.table).lines.get_mut(key).is_none_or(|line| line.are_left(earlier, waker))
+    }
+
     /// Takes the last place in a line, for a call whose arguments have this length.
     pub(super) fn join(self: &Arc<Self>, key: LineKey, bytes: u64) -> Place {
         let mut table = lock(&self.table);
         let number = table.next_number;
         table.next_number += 1;
         let line = table.lines.entry(key).or_default();
-        line.places.insert(number, Waiters::default());
+        line.places.insert(number, Vec::new());
         line.bytes += bytes;
         self.has_any.store(true, Ordering::Release);
         Place { lines: self.clone(), key, number, bytes }
@@ -89,42 +110,42 @@ impl Lines {
         if !self.has_any.load(Ordering::Acquire) {
             return None;
         }
-        let mut first = (*actors.start(), 0);
-        let last = (*actors.end(), usize::MAX);
-        let end = {
+        let mut first = LineKey { actor: *actors.start(), callers: 0, gate: 0 };
+        let last = LineKey { actor: *actors.end(), callers: usize::MAX, gate: LAST_GATE };
+        let earlier = {
             let table = lock(&self.table);
             table.lines.range(first..=last).next()?;
-            table.next_number
+            Earlier(table.next_number)
         };
         let lines = self.clone();
         Some(poll_fn(move |cx| {
             let mut table = lock(&lines.table);
             for (key, line) in table.lines.range_mut(first..=last) {
-                let Some((_, latest)) = line.places.range_mut(..end).next_back() else { continue };
-                if !latest.others.iter().any(|known| known.will_wake(cx.waker())) {
-                    latest.others.push(cx.waker().clone());
+                if !line.are_left(earlier, cx.waker()) {
+                    // The lines before this one need no second look.
+                    first = *key;
+                    return Poll::Pending;
                 }
-                // The lines before this one need no second look.
-                first = *key;
-                return Poll::Pending;
             }
             Poll::Ready(())
         }))
     }
 }
 
-impl Place {
-    /// Returns `true` if no earlier call is in the line. Otherwise `waker` is woken when that changes.
-    pub(super) fn is_first(&self, waker: &Waker) -> bool {
-        let mut table = lock(&self.lines.table);
-        let Some(line) = table.lines.get_mut(&self.key) else { return true };
-        if line.places.keys().next() == Some(&self.number) {
-            return true;
-        }
-        if let Some(waiters) = line.places.get_mut(&self.number) {
-            store_waker(&mut waiters.own, waker);
+impl Line {
+    fn are_left(&mut self, earlier: Earlier, waker: &Waker) -> bool {
+        let Some((_, waiters)) = self.places.range_mut(..earlier.0).next_back() else { return true };
+        // Only the last one is compared, so that the cost does not grow with their number.
+        if waiters.last().is_none_or(|known| !known.will_wake(waker)) {
+            waiters.push(waker.clone());
         }
         false
+    }
+}
+
+impl Place {
+    pub(super) fn gate(&self) -> usize {
+        self.key.gate
     }
 }
 
@@ -132,17 +153,14 @@ impl Drop for Place {
     fn drop(&mut self) {
         let mut table = lock(&self.lines.table);
         let Some(line) = table.lines.get_mut(&self.key) else { return };
-        let left = line.places.remove(&self.number).unwrap_or_default();
+        let waiters = line.places.remove(&self.number).unwrap_or_default();
         line.bytes -= self.bytes;
-        let next = line.places.values_mut().next().and_then(|first| first.own.take());
         if line.places.is_empty() {
             table.lines.remove(&self.key);
             self.lines.has_any.store(!table.lines.is_empty(), Ordering::Release);
         }
         drop(table);
-        for waker in left.others.into_iter().chain(next) {
-            waker.wake();
-        }
+        waiters.into_iter().for_each(Waker::wake);
     }
 }
 
@@ -155,31 +173,32 @@ mod tests {
 
     use super::*;
 
-    fn actor(instance: u64) -> ActorId {
-        ActorId::new(NodeId::from_bits(1), instance)
+    fn line(instance: u64) -> LineKey {
+        LineKey { actor: ActorId::new(NodeId::from_bits(1), instance), callers: 0, gate: LAST_GATE }
     }
 
     #[test]
-    fn a_place_is_first_when_the_earlier_ones_of_its_line_are_left() {
+    fn a_call_waits_only_for_the_earlier_places_of_its_line() {
         let lines = Arc::<Lines>::default();
-        let [first, second, third] = [(); 3].map(|()| lines.join((actor(1), 0), 10));
-        let other = lines.join((actor(2), 0), 10);
-        assert!(other.is_first(Waker::noop()));
+        let [first, second] = [(); 2].map(|()| lines.join(line(1), 10));
+        assert!(lines.earlier(&line(2)).is_none());
+        let earlier = lines.earlier(&line(1)).unwrap();
+        let later = lines.join(line(1), 10);
         drop(second);
-        assert!(!third.is_first(Waker::noop()));
-        assert_eq!(lines.length(&(actor(1), 0)), (2, 20));
+        assert!(!lines.are_left(&line(1), earlier, Waker::noop()));
+        assert_eq!(lines.length(&line(1)), (2, 20));
         drop(first);
-        assert!(third.is_first(Waker::noop()));
-        drop((third, other));
-        assert!(lines.passed(actor(0)..=actor(9)).is_none());
+        assert!(lines.are_left(&line(1), earlier, Waker::noop()));
+        drop(later);
+        assert!(lines.passed(line(0).actor..=line(9).actor).is_none());
     }
 
     #[test]
     fn waiting_for_lines_ignores_later_calls_and_other_actors() {
         let lines = Arc::<Lines>::default();
-        let [one, two, _beyond] = [1, 2, 3].map(|instance| lines.join((actor(instance), 0), 0));
-        let mut passed = pin!(lines.passed(actor(1)..=actor(2)).unwrap());
-        let _later = lines.join((actor(1), 0), 0);
+        let [one, two, _beyond] = [1, 2, 3].map(|instance| lines.join(line(instance), 0));
+        let mut passed = pin!(lines.passed(line(1).actor..=line(2).actor).unwrap());
+        let _later = lines.join(line(1), 0);
         drop(two);
         assert!(now_or_never(passed.as_mut()).is_none());
         drop(one);

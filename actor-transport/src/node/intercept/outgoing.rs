@@ -14,7 +14,10 @@ use actor_core::{
 };
 use tracing::Instrument as _;
 
-use super::passage::{Order, Passage};
+use super::{
+    lines::{LAST_GATE, LineKey},
+    passage::{Order, Passage},
+};
 use crate::{
     node::{
         Inner, Node,
@@ -72,6 +75,7 @@ pub(crate) fn send(node: Node, interceptors: Arc<Interceptors>, request: Request
         repeats: repeats_of(&request),
     };
     let mut passage = Passage::new(inner, described, header, Some(order));
+    passage.is_one_way = is_one_way;
     if is_one_way {
         passage.count();
     }
@@ -83,7 +87,7 @@ pub(crate) fn send(node: Node, interceptors: Arc<Interceptors>, request: Request
 fn order_of(inner: &Inner, interceptors: &Arc<Interceptors>, request: &Request<KeptArguments>) -> Order {
     let keeps_order = inner.extensions.route(&request.target).is_none_or(|route| route.keeps_order(&request.target));
     Order {
-        key: (request.target, Arc::as_ptr(interceptors) as usize),
+        key: LineKey { actor: request.target, callers: Arc::as_ptr(interceptors).addr(), gate: LAST_GATE },
         waits: keeps_order && !request.method.is_urgent(),
         bytes: request.arguments.body.length() as u64,
     }

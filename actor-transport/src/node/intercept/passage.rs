@@ -10,9 +10,9 @@ use actor_core::{
     __intercept::{InterceptedCall, Interception, Step, Waiting},
     BoxFuture, Header, Outcome, SystemError,
 };
-use actor_wire::{after, now};
+use actor_wire::now;
 
-use super::lines::{LineKey, Lines, Place};
+use super::lines::{Earlier, LAST_GATE, LineKey, Lines, Place};
 use crate::node::Inner;
 
 /// A call in its interceptors.
@@ -22,7 +22,10 @@ pub(super) struct Passage {
     is_served: bool,
     /// `true` once a served call has begun, or was refused.
     is_answered: bool,
-    turn: Turn,
+    /// A message may have no deadline, and no caller can cancel it. So its waits get another limit.
+    pub(super) is_one_way: bool,
+    /// `None` once the call has passed or was rejected, or if it keeps no order.
+    turn: Option<Turn>,
     /// Completes when the present wait of the interceptors has to end.
     limit: Option<BoxFuture<'static, SystemError>>,
     /// `true` if a shutdown waits for this call.
@@ -30,18 +33,17 @@ pub(super) struct Passage {
 }
 
 /// Where a call stands among the other calls to its actor.
-enum Turn {
-    /// It has not had to wait so far.
-    Unplaced(Order),
-    Placed {
-        place: Place,
-        waits: bool,
-    },
-    /// It has passed or was rejected, or keeps no order.
-    Over,
+struct Turn {
+    order: Order,
+    /// The calls that had to wait when this one began, while it waits for any of them. Calls that begin together keep no order.
+    earlier: Option<Earlier>,
+    /// The first gate that the earlier calls may not have passed.
+    gate: usize,
+    /// Its places at the gates that it has not passed. Empty until it has to wait.
+    places: Vec<Place>,
 }
 
-/// The line in which a call takes a place if it has to wait.
+/// The line at the last gate, in which a call takes a place if it has to wait.
 #[derive(Clone, Copy)]
 pub(super) struct Order {
     pub(super) key: LineKey,
@@ -52,25 +54,30 @@ pub(super) struct Order {
 }
 
 impl Passage {
+    /// Prepares a call, which has to be polled at once.
     #[inline(always)]
     pub(super) fn new(inner: &Arc<Inner>, call: InterceptedCall, header: Header, order: Option<Order>) -> Self {
+        let is_served = call.is_served();
+        let turn = order.map(|order| {
+            let earlier = if order.waits { lines_of(inner, is_served).earlier(&order.key) } else { None };
+            Turn { order, earlier, gate: 1, places: Vec::new() }
+        });
         Self {
             inner: inner.clone(),
-            is_served: call.is_served(),
+            is_served,
             is_answered: false,
+            is_one_way: false,
             interception: Interception::new(call, header),
-            turn: order.map_or(Turn::Over, Turn::Unplaced),
+            turn,
             limit: None,
             is_counted: false,
         }
     }
 
     /// Runs the interceptors until there is something to do. Call `leave_line` once the call has begun, or was refused.
-    ///
-    /// The first polls of the calls decide their order.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Step> {
         loop {
-            let has_turn = self.has_turn(cx);
+            let has_turn = self.turn.as_ref().is_none_or(|turn| turn.earlier.is_none()) || self.advance_turn(cx);
             match self.interception.poll(cx, has_turn) {
                 Ok(step) => {
                     self.is_answered = self.is_served;
@@ -81,11 +88,10 @@ impl Passage {
                     self.limit = None;
                     return Poll::Pending;
                 }
-                Err(Waiting::ForInterceptors) => self.take_place(),
+                Err(Waiting::ForInterceptors { entered }) => self.take_places(entered),
             }
-            let header = self.interception.header();
-            let limit = self.limit.get_or_insert_with(|| limit_of(&self.inner, header, self.is_answered));
-            let error = ready!(limit.as_mut().poll(cx));
+            let limit = self.limit.take().unwrap_or_else(|| self.new_limit());
+            let error = ready!(self.limit.insert(limit).as_mut().poll(cx));
             self.limit = None;
             self.interception.interrupt(error);
         }
@@ -93,12 +99,14 @@ impl Passage {
 
     /// Lets the next call to the same actor go on.
     pub(super) fn leave_line(&mut self) {
-        self.turn = Turn::Over;
+        if self.turn.take().is_some_and(|turn| turn.earlier.is_some()) {
+            self.interception.set_turn(usize::MAX);
+        }
     }
 
     /// Returns `true` if later calls may be waiting for this one.
     pub(super) fn is_in_line(&self) -> bool {
-        matches!(self.turn, Turn::Placed { .. })
+        self.turn.as_ref().is_some_and(|turn| !turn.places.is_empty())
     }
 
     pub(super) fn header(&self) -> &Header {
@@ -127,29 +135,57 @@ impl Passage {
         while !matches!(poll_fn(|cx| self.poll(cx)).await, Step::Finished(_)) {}
     }
 
-    fn has_turn(&mut self, cx: &Context<'_>) -> bool {
-        if let Turn::Unplaced(order) = &self.turn
-            && order.waits
-            && self.lines().length(&order.key).0 > 0
-        {
-            self.take_place();
+    /// Opens the gates that the earlier calls have passed. Returns `true` if that includes the last one.
+    #[inline(never)]
+    fn advance_turn(&mut self, cx: &Context<'_>) -> bool {
+        let Some(turn) = &mut self.turn else { return true };
+        let Some(earlier) = turn.earlier else { return true };
+        let lines = lines_of(&self.inner, self.is_served);
+        let count = self.interception.call().interceptors.count();
+        while turn.gate < count && lines.are_left(&LineKey { gate: turn.gate, ..turn.order.key }, earlier, cx.waker()) {
+            turn.gate += 1;
         }
-        match &self.turn {
-            Turn::Placed { place, waits: true } => place.is_first(cx.waker()),
-            _ => true,
+        self.interception.set_turn(turn.gate - 1);
+        if turn.gate >= count && lines.are_left(&turn.order.key, earlier, cx.waker()) {
+            turn.earlier = None;
         }
+        turn.earlier.is_none()
     }
 
-    /// Takes a place in the line, unless the call has one or has left.
-    pub(super) fn take_place(&mut self) {
-        if let Turn::Unplaced(Order { key, waits, bytes }) = self.turn {
-            self.turn = Turn::Placed { place: self.lines().join(key, bytes), waits };
+    /// Keeps a place at each gate behind the interceptor that the call has entered, unless it has left its lines.
+    pub(super) fn take_places(&mut self, entered: usize) {
+        let Some(Turn { order, places, .. }) = &mut self.turn else { return };
+        if places.is_empty() {
+            let lines = lines_of(&self.inner, self.is_served);
+            let inner_gates = entered.saturating_add(1)..self.interception.call().interceptors.count();
+            // The last gate comes last, so that a call which finds that place waits for the others, too.
+            places.extend(inner_gates.map(|gate| lines.join(LineKey { gate, ..order.key }, 0)));
+            places.push(lines.join(order.key, order.bytes));
         }
+        places.retain(|place| place.gate() > entered || place.gate() == LAST_GATE);
     }
 
-    fn lines(&self) -> &Arc<Lines> {
-        let intercepting = &self.inner.intercepting;
-        if self.is_served { &intercepting.arriving } else { &intercepting.leaving }
+    /// Returns a future that waits until the interceptors' time is over, or the node is closed. It returns the call's error.
+    fn new_limit(&self) -> BoxFuture<'static, SystemError> {
+        let mut times = self.header().times();
+        let by_default = Header::new(self.inner.settings.call_timeout);
+        // No caller waits for what a server's interceptors do after the reply. A short timeout must not cut their log short.
+        if (self.is_answered && times.deadline < by_default.deadline) || (self.is_one_way && times.deadline.is_none()) {
+            times = by_default;
+        }
+        let late = times.deadline_passed(Outcome::NotExecuted);
+        let inner = self.inner.clone();
+        Box::pin(async move {
+            let sleep = match times.deadline {
+                Some(end) if end <= now() => return late,
+                Some(end) => inner.runtimes.sleep_until(end),
+                None => Box::pin(pending()),
+            };
+            match inner.unless_closed(sleep).await {
+                Some(()) => inner.unless_runtime_has_ended(late),
+                None => SystemError::ShuttingDown,
+            }
+        })
     }
 }
 
@@ -161,24 +197,7 @@ impl Drop for Passage {
     }
 }
 
-/// Waits until the call's deadline, or until the node is closed. Returns the call's error.
-fn limit_of(inner: &Arc<Inner>, header: &Header, is_answered: bool) -> BoxFuture<'static, SystemError> {
-    let end = match header.deadline {
-        // No caller waits for what a server's interceptors do after the deadline. They get time to record the failure.
-        Some(deadline) if is_answered && deadline <= now() => Some(after(inner.settings.call_timeout)),
-        deadline => deadline,
-    };
-    let late = header.deadline_passed(Outcome::NotExecuted);
-    let inner = inner.clone();
-    Box::pin(async move {
-        let sleep = match end {
-            Some(end) if end <= now() => return late,
-            Some(end) => inner.runtimes.sleep_until(end),
-            None => Box::pin(pending()),
-        };
-        match inner.unless_closed(sleep).await {
-            Some(()) => inner.unless_runtime_has_ended(late),
-            None => SystemError::ShuttingDown,
-        }
-    })
+#[inline]
+fn lines_of(inner: &Inner, is_served: bool) -> &Arc<Lines> {
+    if is_served { &inner.intercepting.arriving } else { &inner.intercepting.leaving }
 }

@@ -20,7 +20,7 @@ use bytes::Bytes;
 
 use super::{
     entry::header_and_user,
-    lines::LineKey,
+    lines::{LAST_GATE, LineKey},
     passage::{Order, Passage},
     versions::compare,
 };
@@ -71,15 +71,16 @@ pub(crate) fn intercept(
         _ => None,
     };
     let target = match actor {
-        // The number of an entity does not lead to its key.
-        Some(actor) if actor.actor_id().is_entity() => *actor.actor_id(),
+        // An entity has an id of its own, which leads to its key. Its number on this node does not.
+        Some(actor) if actor.actor_id().node() != inner.id => *actor.actor_id(),
         _ => ActorId::new(inner.id, call.instance),
     };
     let waits = !method.is_urgent() && actor.is_none_or(|actor| actor.keeps_order());
     let order = Order { key: link.line_of(call.instance), waits, bytes: 0 };
     let types = callee.as_ref().ok().map(|callee| callee.types);
     let described = inner.served_call(target, method, types, call.body.len());
-    let passage = Passage::new(inner, described, mem::take(&mut call.header), Some(order));
+    let mut passage = Passage::new(inner, described, mem::take(&mut call.header), Some(order));
+    passage.is_one_way = call.reply.key().is_none();
     let waiting = Some(WaitingCall { call, callee, is_for_name: false, memory: None });
     let mut served = ServedCall { passage, link: link.clone(), waiting, comparing: None, running: None };
     if served.poll(&mut Context::from_waker(Waker::noop())).is_ready() {
@@ -118,7 +119,7 @@ impl ServedCall {
     #[cold]
     fn poll_comparison(&mut self, cx: &mut Context<'_>) {
         let Some((_, comparing)) = &mut self.comparing else { return };
-        let Poll::Ready(compared) = comparing.as_mut().poll(cx) else { return self.passage.take_place() };
+        let Poll::Ready(compared) = comparing.as_mut().poll(cx) else { return self.passage.take_places(LAST_GATE) };
         // The call may have been refused meanwhile.
         if let Some(WaitingCall { callee: callee @ Ok(_), .. }) = &mut self.waiting {
             *callee = compared;
@@ -250,22 +251,22 @@ impl PeerLink {
     pub(crate) fn in_turn(self: &Arc<Self>, instance: u64, serve: impl FnOnce(&Arc<Self>) + Send + 'static) {
         let lines = &self.inner.intercepting.arriving;
         let key = self.line_of(instance);
-        if lines.length(&key).0 == 0 {
-            return serve(self);
-        }
+        let Some(earlier) = lines.earlier(&key) else { return serve(self) };
         let place = lines.join(key, 0);
         let link = self.clone();
         self.inner.runtimes.run(Box::pin(async move {
-            poll_fn(|cx| if place.is_first(cx.waker()) { Poll::Ready(()) } else { Poll::Pending }).await;
+            let lines = &link.inner.intercepting.arriving;
+            poll_fn(|cx| if lines.are_left(&key, earlier, cx.waker()) { Poll::Ready(()) } else { Poll::Pending }).await;
             serve(&link);
+            drop(place);
         }));
     }
 
     /// Returns a future that waits until the calls to these actors have left the interceptors, which the peer has sent so far.
     /// Returns `None` if there are none.
     pub(crate) fn calls_passed(&self, instances: RangeInclusive<u64>) -> Option<impl Future<Output = ()> + use<>> {
-        let (first, _) = self.line_of(*instances.start());
-        let (last, _) = self.line_of(*instances.end());
+        let first = self.line_of(*instances.start()).actor;
+        let last = self.line_of(*instances.end()).actor;
         self.inner.intercepting.arriving.passed(first..=last)
     }
 
@@ -273,6 +274,6 @@ impl PeerLink {
     fn line_of(&self, instance: u64) -> LineKey {
         // A guest can claim any node id.
         let caller = self.guest.as_ref().map_or(self.peer(), |guest| guest.alias);
-        (ActorId::new(caller, instance), 0)
+        LineKey { actor: ActorId::new(caller, instance), callers: 0, gate: LAST_GATE }
     }
 }
