@@ -7,7 +7,11 @@
 //! process, and talk over TCP.
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on has failed")]
 
-use distributed_actor::{ActorRef, Address, Node, SystemError, distributed_actor, snapshot::SnapshotRequest};
+use distributed_actor::{
+    ActorRef, Address, Node, SystemError, distributed_actor,
+    intercept::{Ended, Intercepted, Rejection},
+    snapshot::SnapshotRequest,
+};
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::{Notify, mpsc, oneshot},
@@ -176,8 +180,44 @@ async fn run(row: String, operations: u64) {
         "count-remote-named" => remote!(64, |actor| actor.named(Named { order: order() })),
         "count-remote-service" => by_name(|client, all| client.service(all, "subject"), &node, operations).await,
         "count-remote-replicas" => by_name(|client, all| client.replicas(all, "subject"), &node, operations).await,
+        "count-remote-intercepted" => intercepted(Side::Server, 1, operations).await,
+        "count-remote-intercepted-64" => intercepted(Side::Server, 64, operations).await,
+        "count-remote-intercepting" => intercepted(Side::Client, 1, operations).await,
+        "count-remote-intercepting-64" => intercepted(Side::Client, 64, operations).await,
         _ => panic!("there is no row {row}"),
     }
+}
+
+enum Side {
+    Server,
+    Client,
+}
+
+async fn let_through(mut call: Intercepted) -> Result<Ended, Rejection> {
+    Ok(call.run().await)
+}
+
+/// Makes remote calls that pass one interceptor on this side. Each caller has a task and an actor of its own.
+async fn intercepted(side: Side, callers: u64, calls: u64) {
+    let builder = match side {
+        Side::Server => Node::builder().intercept(let_through),
+        Side::Client => Node::builder(),
+    };
+    let server = builder.listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let mut tasks = JoinSet::new();
+    for actor in remote_actors(&server, callers).await {
+        let actor = match side {
+            Side::Server => actor,
+            Side::Client => ActorRef::with_interceptor(&actor, let_through),
+        };
+        tasks.spawn(async move {
+            for _ in 0..calls / callers {
+                actor.add(1).await.unwrap();
+            }
+            assert_eq!(actor.add(0).await.unwrap(), calls / callers);
+        });
+    }
+    tasks.join_all().await;
 }
 
 /// Calls an actor whose method awaits a backend task.
