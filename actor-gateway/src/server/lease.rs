@@ -68,7 +68,7 @@ impl Leases {
         Ok(Lease { shared, expires, keeper: None })
     }
 
-    /// Lists a lease under the user whom an interceptor has named, unless the hook has named one.
+    /// Lists a lease under the user that an interceptor has named, unless the hook has named one.
     pub(crate) fn assign(self: &Arc<Self>, lease: &Lease, user: &str) {
         let user = Arc::<str>::from(user);
         let shared = &lease.shared;

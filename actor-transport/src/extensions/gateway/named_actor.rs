@@ -144,7 +144,7 @@ impl NamedActor {
 
     /// Takes a call through the node's interceptors, with `token` as its credential. `length` is that of its arguments.
     ///
-    /// `begin` makes the call with [`begin_call`](Self::begin_call) once they have let it in. It also gets the user whom they have named.
+    /// `begin` makes the call with [`begin_call`](Self::begin_call) once they have let it in. It also gets the user that they have named.
     #[doc(hidden)]
     pub async fn call_intercepted(
         &self,

@@ -134,7 +134,7 @@ pub(super) fn admit_call(link: &PeerLink, method: &MethodInfo, call: &mut Header
     if link.inner.admit.is_some() || call.rare.is_some() { complete(link, method, call).map(drop) } else { Ok(()) }
 }
 
-/// Checks a subscription to a live method like a call of it. Returns the user whom the hook has named.
+/// Checks a subscription to a live method like a call of it. Returns the user that the hook has named.
 pub(crate) fn admit_subscription(
     link: &PeerLink,
     method: &MethodInfo,
@@ -144,7 +144,7 @@ pub(crate) fn admit_subscription(
     complete(link, method, request)
 }
 
-/// Asks the `admit` hook about a call, and adds what it returns to the caller's scope. Returns the user whom it names.
+/// Asks the `admit` hook about a call, and adds what it returns to the caller's scope. Returns the user that it names.
 #[inline(never)]
 fn complete(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<Option<String>, SystemError> {
     let credential = call.rare.as_ref().and_then(|rare| rare.credential.as_ref());

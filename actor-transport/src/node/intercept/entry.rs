@@ -17,7 +17,7 @@ use crate::node::{Inner, connect::login::check_name};
 pub struct LetIn {
     /// The header, without the credential.
     pub header: Header,
-    /// The user whom an interceptor has named.
+    /// The user that an interceptor has named.
     pub user: Option<String>,
     /// `true` if an interceptor has attached a value.
     pub has_values: bool,
@@ -58,7 +58,7 @@ pub(crate) async fn let_in(inner: &Arc<Inner>, call: InterceptedCall, header: He
     Ok(LetIn { header, user, has_values, span, observer: attempt.observer })
 }
 
-/// Returns the header that the interceptors of a server have made, and the user whom they have named.
+/// Returns the header that the interceptors of a server have made, and the user that they have named.
 ///
 /// # Errors
 /// If they have set something that does not fit.

@@ -238,7 +238,7 @@ impl WaitingCall {
     }
 }
 
-/// Gives an idempotency key to the user whom an interceptor has named.
+/// Gives an idempotency key to the user that an interceptor has named.
 fn tie_to_user(link: &PeerLink, mut header: Header, user: Option<String>) -> Result<Header, SystemError> {
     if user.is_some() {
         link.set_user(&mut header, user.as_deref())?;

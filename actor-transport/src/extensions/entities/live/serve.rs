@@ -116,7 +116,7 @@ struct Subscriber<'a> {
 }
 
 impl Subscriber<'_> {
-    /// Passes the subscription to a method through the hooks and the interceptors. Returns the user whom they name.
+    /// Passes the subscription to a method through the hooks and the interceptors. Returns the user that they name.
     async fn admit(&self, method: &'static MethodInfo, reply: &mut NodeReply) -> Result<Option<String>, SystemError> {
         let inner = &self.link.inner;
         let mut header = self.header.clone();
