@@ -409,15 +409,16 @@ impl NodeBuilder {
     ///
     /// It also sees the node's operations in the table of `authorize`, such as `stop` and `export_entity`, and the methods
     /// that peers post to or subscribe to as live values. Operations and posts have no credential, and a subscription has one only
-    /// from an [interceptor](actor_core::ActorRef::with_interceptor). So in a cluster, admit the members by their [`peer`](Admission::peer). Only `lookup` and `watch` pass unseen, so that a
-    /// client can find the actor that it will call.
+    /// from an [interceptor](actor_core::ActorRef::with_interceptor). So in a cluster, admit the members by their
+    /// [`peer`](Admission::peer). Only `lookup` and `watch` pass unseen, so that a client can find the actor that it will call.
     ///
     /// The hook does not see calls within this node, which include those of its gateway. A stream is checked once, with
     /// its call.
     ///
     /// ```
     /// # use actor_transport::Node;
-    /// let builder = Node::builder().admit(|call| match call.credential() {
+    /// // Without `guests()`, a client could claim any user in its call of `log_in`.
+    /// let builder = Node::builder().guests().admit(|call| match call.credential() {
     ///     Some("a long random token") => Ok(call.user("admin")),
     ///     _ if call.method().method() == "log_in" => Ok(call),
     ///     _ => Err("log in first"),
