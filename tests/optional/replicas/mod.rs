@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use distributed_actor::{ActorRef, Node, SpawnOptions, Streaming, distributed_actor};
+use distributed_actor::{ActorRef, Node, NodeId, SpawnOptions, Streaming, distributed_actor};
 use tokio::time::sleep;
 
 use crate::switch::{HOST, Switch};
@@ -83,11 +83,18 @@ struct Fleet {
     gauges: [Arc<Gauges>; 4],
     servers: Mutex<[Option<Node>; 4]>,
     count: usize,
+    named_clients: AtomicUsize,
 }
 
 impl Fleet {
     async fn of(count: usize) -> Self {
-        let fleet = Self { switch: Switch::default(), gauges: Default::default(), servers: Mutex::default(), count };
+        let fleet = Self {
+            switch: Switch::default(),
+            gauges: Default::default(),
+            servers: Mutex::default(),
+            count,
+            named_clients: AtomicUsize::new(0),
+        };
         fleet.switch.wiring().latency = MS;
         fleet.switch.wiring().host = ADDRESSES[..count].into();
         for place in 0..count {
@@ -139,7 +146,10 @@ impl Fleet {
     }
 
     async fn named(&self) -> ActorRef<Clerk> {
-        self.switch.client().await.replicas(HOST, "clerk").unwrap()
+        // A client draws its servers by its id, so a fixed one makes the run repeatable.
+        let half = self.named_clients.fetch_add(1, SeqCst) as u128 + 1;
+        let id = NodeId::from_bits(half << 64 | half);
+        self.switch.builder().id(id).start().await.unwrap().replicas(HOST, "clerk").unwrap()
     }
 
     /// Returns how many methods each server has begun since this was last called.
