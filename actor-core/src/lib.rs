@@ -153,6 +153,12 @@ pub mod __intercept {
     };
 }
 
+/// Items with which a node adds to the spans of calls. Do not use them directly.
+#[doc(hidden)]
+pub mod __spans {
+    pub use crate::call::spans::{interceptors_span, note_refusal, note_unsent};
+}
+
 /// Items with which gateways pass JSON. Do not use them directly.
 #[doc(hidden)]
 pub mod __json {

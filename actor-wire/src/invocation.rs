@@ -154,6 +154,12 @@ pub trait ResultHandler: Send + 'static {
         Self: Sized,
     {
     }
+
+    /// Called before `on_failure` for a call that has waited, with whether its method has begun.
+    #[doc(hidden)]
+    fn __set_begun(&mut self, has_begun: bool) {
+        let _ = has_begun;
+    }
 }
 
 /// The arguments of a method, as a tuple.

@@ -6,6 +6,8 @@
 mod block_on;
 #[path = "../support/isolated.rs"]
 mod isolated;
+#[path = "../support/observer.rs"]
+mod observer;
 #[path = "../support/other_process.rs"]
 mod other_process;
 #[path = "../support/mod.rs"]
@@ -31,6 +33,7 @@ mod errors;
 mod generic_methods;
 mod guests;
 mod hooks;
+mod incidents;
 mod interceptors;
 mod is_alive;
 mod leaks;

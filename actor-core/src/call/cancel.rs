@@ -47,6 +47,8 @@ impl CancelToken {
     /// A call that waits in a mailbox frees its place there at once. Its handler gets
     /// [`Cancelled`](crate::SystemError::Cancelled) from another task, so the caller may hold a lock that the handler takes. A call
     /// that was set aside for its `when` condition stays until that holds, or until another call needs its place.
+    ///
+    /// In the last tenth of a call's time, the handler gets [`Deadline`](crate::SystemError::Deadline) instead.
     pub fn cancel(&self) {
         self.set_cancelled();
         if let Some((actor, ticket)) = self.0.queued.get()

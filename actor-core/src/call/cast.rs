@@ -19,7 +19,7 @@ use super::{
     overdue::limit_message,
     parts::CallParts,
     result_to::Receiver,
-    spans::{in_span, note_failure},
+    spans::in_span,
 };
 use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
@@ -193,7 +193,7 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
     let mut deadline = None;
     let mut timeout = FOR_EVER;
     // Most messages without options need no job. `send_message` has then queued the message, and `?` returns.
-    let job = if options.is_bare() {
+    let job = if options.is_bare(local.0.system.settings()) {
         local.send_message::<M>(args, WhenFull::Fail)?
     } else {
         let header = match options.open_one_way(target.system()) {
@@ -228,7 +228,7 @@ fn send<M: Method<A>, A: ?Sized + Callable>(
         return Err(refused(target, info_of!(M, A)));
     }
     match target.as_local() {
-        Some(local) if options.is_bare() => {
+        Some(local) if options.is_bare(local.0.system.settings()) => {
             local.0.note_call(info_of!(M, A));
             match local.send_message::<M>(args, when_full()) {
                 None => Ok(()),
@@ -368,7 +368,7 @@ impl<S: ActorSystem> RemoteMessage<S> {
             let timeout = call.timeout;
             limit_message(system, timeout, pin!(system.remote_call_void(&id, method, encoder, call))).await
         });
-        if let Some(span) = span { in_span(sending, span, note_failure) } else { sending }
+        if let Some(span) = span { in_span(sending, span) } else { sending }
     }
 
     /// Sends without waiting. A message that cannot leave at once waits in the system's own queue, which has a limit. If

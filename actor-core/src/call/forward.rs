@@ -287,7 +287,7 @@ fn decode_error<A: ?Sized + Callable + 'static, M: Method<A>>(mut body: Bytes, c
     fn erase<E: Send + 'static>(error: Option<E>) -> AnyError {
         let class = ErrorType::own::<E>();
         if error.is_some() {
-            spans::note_thrown(Some(class));
+            spans::mark_current(class);
         }
         AnyError { ty: TypeId::of::<E>(), class, value: error.map(|error| Box::new(error) as _) }
     }
@@ -311,7 +311,7 @@ impl IncomingCall {
         let (span, header) = within(&mut frame, open);
         let sending = send(header?);
         Ok(match span {
-            Some(span) => spans::in_span(sending, span, spans::note_failure),
+            Some(span) => spans::in_span(sending, span),
             None => sending,
         })
     }

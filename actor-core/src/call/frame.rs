@@ -34,7 +34,7 @@ struct Current<'a> {
 
 /// The most frequently needed facts, which can be read without access to the frame.
 ///
-/// The lowest bits are the flags from [`IN_METHOD`] to [`IN_UNLOADING`]. Above them is the
+/// The lowest bits are the flags from [`IN_METHOD`] to [`IN_OWN_SPAN`]. Above them is the
 /// number of calls that the method or the main work has made without waiting, since it was last polled. All this is one
 /// number because it is read just after it was written: the processor would stall if only a part of it had been written.
 #[derive(Clone, Copy)]
@@ -54,8 +54,10 @@ const HAS_TRACE: u32 = 16;
 const IN_STORED_METHOD: u32 = 32;
 /// Set while this thread drops the state of a stored actor.
 const IN_UNLOADING: u32 = 64;
+/// Set if the running method has a span of its own. Otherwise the current span may be that of another call.
+const IN_OWN_SPAN: u32 = 128;
 /// One call in the count of a `Mode`: the first bit above the flags.
-const STEP: u32 = 128;
+const STEP: u32 = 256;
 
 impl Mode {
     /// Returns `true` if any bit of `flag` is set.
@@ -298,6 +300,17 @@ fn with_flag<R>(flag: u32, run: impl FnOnce() -> R) -> R {
     let kept = MODE.get().0 & !(IN_STORED_METHOD | IN_UNLOADING);
     let _restore = RestoreMode(MODE.replace(Mode(kept | flag)));
     run()
+}
+
+/// Runs a part of a call whose own span was just entered.
+pub(super) fn with_own_span(run: &mut dyn FnMut()) {
+    let _restore = RestoreMode(MODE.replace(Mode(MODE.get().0 | IN_OWN_SPAN)));
+    run();
+}
+
+#[inline]
+pub(super) fn in_own_span() -> bool {
+    MODE.get().has(IN_OWN_SPAN)
 }
 
 /// Runs `run` as the main work of an actor, even if this thread runs a method.

@@ -51,6 +51,18 @@ impl Header {
         SystemError::Deadline { after: self.timeout, outcome }
     }
 
+    /// Returns the error for a call whose caller has given up. `outcome` says how far the call has come.
+    ///
+    /// The deadline of a caller on another node arrives as a cancellation, which may travel faster than the call did. So one in the
+    /// last tenth of the time counts as the deadline.
+    #[cold]
+    #[must_use]
+    pub fn given_up(&self, outcome: Outcome) -> SystemError {
+        let left = self.deadline.map(|deadline| deadline.saturating_duration_since(now()));
+        let is_due = left.is_some_and(|left| left <= self.timeout / 10);
+        if is_due { self.deadline_passed(outcome) } else { SystemError::Cancelled }
+    }
+
     /// Returns the trace context.
     #[inline]
     #[must_use]

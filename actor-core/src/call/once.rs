@@ -365,7 +365,9 @@ impl OnceReply {
         self.id
     }
 
-    fn result(&self) -> Option<Result<Bytes, SystemError>> {
+    /// Returns what was recorded or repeated, if anything was.
+    #[doc(hidden)]
+    pub fn result(&self) -> Option<Result<Bytes, SystemError>> {
         lock(&self.state).result.clone()
     }
 

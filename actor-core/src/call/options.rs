@@ -13,7 +13,7 @@ use super::{
     spans::{caller_span, message_has_span},
     stream_arguments::Parameters,
     target::Callee,
-    trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
+    trace::{TRACE_STATE, checked_trace_state, trace_state_in},
 };
 use crate::{
     ActorSystem, Call, CallScope, Callable, Context, Method, MethodInfo, Outcome, Settings, SystemError, TraceParent,
@@ -317,8 +317,8 @@ impl CallOptions {
 
     /// Returns `true` for a one-way message with neither a deadline nor a trace, metadata or span.
     #[inline]
-    pub(crate) fn is_bare(&self) -> bool {
-        self.timeout.is_none() && self.passes_nothing_on() && !message_has_span()
+    pub(crate) fn is_bare(&self, settings: &Settings) -> bool {
+        self.timeout.is_none() && self.passes_nothing_on() && !message_has_span(settings)
     }
 
     /// Returns `true` if the call has neither a trace nor metadata, of its own or inherited.
@@ -335,7 +335,7 @@ impl CallOptions {
         method: &'static MethodInfo,
         actor: &dyn fmt::Display,
     ) -> Option<Span> {
-        if !spans_are_wanted() {
+        if !settings.wants_spans() {
             return None;
         }
         let mut trace = self.extras.as_ref().and_then(|extras| extras.rare.trace);

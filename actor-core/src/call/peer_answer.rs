@@ -2,7 +2,10 @@
 
 use std::{
     any::TypeId,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
 use actor_wire::{lock, system_error};
@@ -12,8 +15,13 @@ use crate::{
     ActorSystem, OnceReply, Outcome, ResultHandler, SystemError, SystemFailure, system::any_result::AnyResult,
 };
 
-/// The result handler of a call from another node. `None` once it was used.
-pub(crate) struct PeerAnswer<S: ActorSystem>(Mutex<Option<Answering<S>>>, PanicPolicy);
+/// The result handler of a call from another node.
+pub(crate) struct PeerAnswer<S: ActorSystem> {
+    /// `None` once the handler was used.
+    answering: Mutex<Option<Answering<S>>>,
+    panics: PanicPolicy,
+    has_begun: AtomicBool,
+}
 
 enum Answering<S: ActorSystem> {
     Now(S::ResultHandler),
@@ -63,12 +71,17 @@ impl PanicPolicy {
 
 impl<S: ActorSystem> PeerAnswer<S> {
     pub(crate) fn new(handler: Option<S::ResultHandler>, panics: PanicPolicy) -> Self {
-        Self(Mutex::new(handler.map(Answering::Now)), panics)
+        Self { answering: Mutex::new(handler.map(Answering::Now)), panics, has_begun: AtomicBool::new(false) }
+    }
+
+    /// Notes that the method has begun.
+    pub(crate) fn set_begun(&self) {
+        self.has_begun.store(true, Relaxed);
     }
 
     /// Sends the result, or keeps it while the answer is held back.
     pub(crate) fn answer(&self, result: &mut dyn AnyResult<S>) {
-        let mut answering = lock(&self.0);
+        let mut answering = lock(&self.answering);
         match answering.take() {
             Some(Answering::Now(handler)) => {
                 drop(answering);
@@ -82,24 +95,26 @@ impl<S: ActorSystem> PeerAnswer<S> {
     }
 
     fn take(&self) -> Option<Answering<S>> {
-        lock(&self.0).take()
+        lock(&self.answering).take()
     }
 }
 
 impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
     fn begin(&self) -> bool {
+        self.set_begun();
         S::ResultHandler::on_begin();
         true
     }
 
     fn fail(&self, error: SystemError) {
-        if let Some(Answering::Now(handler) | Answering::Later(handler, _)) = self.take() {
-            handler.on_failure(self.1.apply(error));
+        if let Some(Answering::Now(mut handler) | Answering::Later(mut handler, _)) = self.take() {
+            handler.__set_begun(self.has_begun.load(Relaxed));
+            handler.on_failure(self.panics.apply(error));
         }
     }
 
     fn is_one_way(&self) -> bool {
-        matches!(&*lock(&self.0), Some(Answering::Now(handler)) if handler.is_one_way())
+        matches!(&*lock(&self.answering), Some(Answering::Now(handler)) if handler.is_one_way())
     }
 
     fn forwarded(&self) {
@@ -109,7 +124,7 @@ impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
     }
 
     fn hold(&self) {
-        let mut answering = lock(&self.0);
+        let mut answering = lock(&self.answering);
         *answering = match answering.take() {
             Some(Answering::Now(handler)) => Some(Answering::Later(handler, None)),
             other => other,
@@ -117,7 +132,7 @@ impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
     }
 
     fn release(&self) {
-        let mut answering = lock(&self.0);
+        let mut answering = lock(&self.answering);
         match answering.take() {
             Some(Answering::Later(handler, Some(mut result))) => {
                 drop(answering);
@@ -143,7 +158,11 @@ pub(crate) struct OnceAnswer<S: ActorSystem> {
 
 impl<S: ActorSystem> ReplyReceiver for OnceAnswer<S> {
     fn begin(&self) -> bool {
-        self.once.begin()
+        let is_wanted = self.once.begin();
+        if is_wanted {
+            self.handler.set_begun();
+        }
+        is_wanted
     }
 
     fn fail(&self, error: SystemError) {

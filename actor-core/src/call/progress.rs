@@ -19,7 +19,7 @@ use super::{
     polling::PollingCall,
     queued::{PendingReply, QueuedCall},
     result_to::Receiver,
-    spans::{note_failure, note_thrown, span_of_caller},
+    spans::{mark_current, mark_failed, note_refusal, span_of_caller},
     target::Callee,
     wait_recording::{keep_wait, record_remote_wait},
 };
@@ -150,7 +150,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         // A short method of an idle actor has ended by now, and its call needs no box.
         match Pin::new(&mut queued).poll_result(cx, self.call.result()) {
             Poll::Ready(Ok(())) => self.returned(),
-            Poll::Ready(Err(error)) => self.follow_or_fail(error, cx),
+            Poll::Ready(Err(error)) => self.follow_or_fail(error, queued.has_failed_late(), cx),
             Poll::Pending => {
                 *self.reply = Some(Box::pin(queued));
                 Poll::Pending
@@ -166,15 +166,12 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let takes_stream = self.method.parameters.can_hold_stream(info);
         let mut header = match self.options.open_remote(self.callee, info, takes_stream) {
             Ok(header) => header,
-            Err(error) => return self.failed(error.into()),
+            Err(error) => return self.failed_before_sending(error.into()),
         };
         let recorded = record_with(system, id, info, &mut |encoder| self.call.record(encoder));
         let encoder = match recorded {
             Ok(encoder) => encoder,
-            Err(error) => {
-                drop(self.options.take_span());
-                return Poll::Ready(Err(error));
-            }
+            Err(error) => return self.failed_before_sending(error),
         };
         if encoder.__has_streams() && !takes_stream {
             self.options.reopen_for_stream(system, &mut header);
@@ -193,23 +190,25 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let Some(reply) = &mut self.reply else { panic!("a call was polled after it had ended") };
         let entered = self.options.remote_span().map(Span::enter);
         let ended = ready!(reply.as_mut().poll_result(cx, self.call.result()));
+        let is_late = ended.is_err() && reply.has_failed_late();
         *self.reply = None;
         if *self.stage == CallStage::Over {
             // `start_and_yield` has counted this result already.
             return Poll::Ready(ended);
         }
         let ended = ended.map_err(|error| self.of_protocol(error));
-        if entered.is_some() {
-            match &ended {
-                Ok(()) => note_thrown(self.call.result().thrown()),
-                Err(error) => note_failure(error),
+        if let Some(span) = self.options.remote_span() {
+            match (&ended, self.call.result().thrown()) {
+                (Ok(()), Some(thrown)) => mark_current(thrown),
+                (Ok(()), None) => {}
+                (Err(error), _) => mark_failed(span, &system_error(error)),
             }
         }
         drop(entered);
         self.options.take_span();
         match ended {
             Ok(()) => self.returned(),
-            Err(error) => self.follow_or_fail(error, cx),
+            Err(error) => self.follow_or_fail(error, is_late, cx),
         }
     }
 
@@ -228,8 +227,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     }
 
     /// Starts the call again if it has not run because its actor has moved to this system, or away from it.
+    ///
+    /// `is_late` is `true` if the method has returned before the call failed.
     #[cold]
-    fn follow_or_fail(&mut self, error: S::Error, cx: &mut Context<'_>) -> Ended<S> {
+    fn follow_or_fail(&mut self, error: S::Error, is_late: bool, cx: &mut Context<'_>) -> Ended<S> {
         // A remote call still has its arguments, and its actor may be here now. A local call gets them back as `unsent` if
         // its actor has left.
         let has_arrived = self.call.has_arguments() && self.callee.local().is_some();
@@ -242,6 +243,23 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             let Some(mut arguments) = unsent else { return self.start(StartMode::MayRunNow, cx) };
             self.call.restore(&mut *arguments);
             return self.remote(cx);
+        }
+        if !is_late {
+            return self.failed(error);
+        }
+        let class = ErrorType::of(&system_error(&error)).with_begun(is_late);
+        count(self.callee, self.info, class, &|| error.to_string());
+        Poll::Ready(Err(error))
+    }
+
+    /// Ends a remote call that the system has not seen, and so has not counted.
+    #[cold]
+    fn failed_before_sending(&mut self, error: S::Error) -> Ended<S> {
+        if let Some(span) = self.options.take_span() {
+            mark_failed(&span, &system_error(&error));
+        }
+        if let Some(statistics) = self.callee.system.statistics() {
+            statistics.count(self.info, CallSide::Caller);
         }
         self.failed(error)
     }
@@ -266,10 +284,14 @@ pub(super) fn count_thrown<S: ActorSystem>(callee: Callee<'_, S>, method: &'stat
     count(callee, method, thrown, &|| format!("an error of type {}", thrown.name()));
 }
 
-/// Counts an error of the system, and returns it.
+/// Counts an error of the system, and returns it. A local call whose method has not begun gets its span here.
 #[inline(never)]
 pub(super) fn counted<S: ActorSystem>(callee: Callee<'_, S>, method: &'static MethodInfo, error: S::Error) -> S::Error {
-    count(callee, method, ErrorType::of(&system_error(&error)), &|| error.to_string());
+    let converted = system_error(&error);
+    if callee.local().is_some() && converted.outcome() == Outcome::NotExecuted {
+        note_refusal(callee.system.settings(), method, callee.id, None, &converted);
+    }
+    count(callee, method, ErrorType::of(&converted), &|| error.to_string());
     error
 }
 

@@ -237,6 +237,10 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
             Err(CallError::Actor(never)) => match never {},
         }
     }
+
+    fn has_failed_late(&self) -> bool {
+        self.reply.cell.has_failed_late()
+    }
 }
 
 impl<S: ActorSystem> Drop for QueuedCall<'_, S> {

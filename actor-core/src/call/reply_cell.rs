@@ -40,6 +40,8 @@ pub(crate) struct ReplyCell<V, E, F> {
 
 struct ReplyState<V, E, F> {
     stage: ReplyStage,
+    /// `true` if the job has failed while its result was kept back.
+    has_failed_late: bool,
     caller: Option<Waker>,
     result: Option<Result<V, CallError<E, F>>>,
     /// Set if the caller has given up. Counts the reply if it still comes.
@@ -76,7 +78,8 @@ impl<V, E, F> ReplyCell<V, E, F> {
     /// Creates a cell that wakes `caller` even if that has not polled it.
     #[inline]
     pub(crate) fn waking(caller: Option<Waker>) -> Self {
-        let state = ReplyState { stage: ReplyStage::Queued, caller, result: None, count_late: None };
+        let state =
+            ReplyState { stage: ReplyStage::Queued, has_failed_late: false, caller, result: None, count_late: None };
         Self { state: Mutex::new(state) }
     }
 
@@ -143,6 +146,10 @@ impl<V, E, F> ReplyCell<V, E, F> {
         lock(&self.state).stage == ReplyStage::Queued
     }
 
+    pub(crate) fn has_failed_late(&self) -> bool {
+        lock(&self.state).has_failed_late
+    }
+
     /// Goes back to the stage before `hold`, and returns the result that was kept back.
     fn end_hold(&self) -> Option<Result<V, CallError<E, F>>> {
         let mut state = lock(&self.state);
@@ -166,7 +173,9 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
 
     fn fail(&self, error: SystemError) {
         // The failure replaces a result that was kept back.
-        drop(self.end_hold());
+        if self.end_hold().is_some() {
+            lock(&self.state).has_failed_late = true;
+        }
         self.fill(Err(CallError::System(error.into())));
     }
 

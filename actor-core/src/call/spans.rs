@@ -1,21 +1,31 @@
 //! The `tracing` spans of calls. Their fields follow OpenTelemetry's conventions for RPC.
+//!
+//! They have the level `DEBUG`, or `INFO` in a system with a propagator. A span that the usual filter left out would break its trace.
 
 use std::fmt;
 
 use actor_wire::system_error;
-use tracing::{Instrument, Span, field::Empty, level_filters::LevelFilter, span::Entered};
+use tracing::{Instrument, Span, field::Empty, level_filters::LevelFilter};
 
 use super::{
-    frame::in_method,
-    trace::{TracePropagator, spans_are_wanted, trace_state_in},
+    frame::{in_method, in_own_span, with_own_span},
+    header::Header,
+    trace::{TracePropagator, trace_state_in},
 };
 use crate::{BoxFuture, CallScope, ErrorType, MethodInfo, OneLine, Settings, SystemError, SystemFailure, TraceParent};
 
+const TARGET: &str = "distributed_actor";
+
 /// Creates a span with the fields that caller and callee share, followed by further ones.
 macro_rules! call_span {
-    ($name:literal, $kind:literal, $method:ident, $($fields:tt)*) => {
-        tracing::debug_span!(
-            target: "distributed_actor",
+    ($settings:ident, $($rest:tt)*) => {
+        // A level has to be a constant.
+        if $settings.propagator().is_some() { call_span!(@INFO, $($rest)*) } else { call_span!(@DEBUG, $($rest)*) }
+    };
+    (@$level:ident, $name:literal, $kind:literal, $method:ident, $($fields:tt)*) => {
+        tracing::span!(
+            target: TARGET,
+            tracing::Level::$level,
             $name,
             otel.name = %$method.rpc_name(),
             otel.kind = $kind,
@@ -30,6 +40,7 @@ macro_rules! call_span {
 }
 
 /// The spans in which a job runs.
+#[derive(Clone)]
 pub(crate) struct JobSpans {
     /// The caller's span, which is entered, too: a subscriber may see only this one.
     caller: Option<Span>,
@@ -41,11 +52,26 @@ impl JobSpans {
         if caller.is_some() || own.is_some() { Some(Box::new(Self { caller, own })) } else { None }
     }
 
-    /// Enters the spans. They are left in reverse order.
-    pub(crate) fn enter(&self) -> [Option<Entered<'_>>; 2] {
-        let caller = self.caller.as_ref().map(Span::enter);
-        // An array drops its items from the first on, so the inner span comes first.
-        [self.own.as_ref().map(Span::enter), caller]
+    /// Returns the spans for a part of the running method's call that comes after the method. They stay open until then.
+    #[inline]
+    pub(crate) fn of_running(caller: Option<Span>) -> Option<Box<Self>> {
+        let own = if in_own_span() { current_span() } else { None };
+        Self::new(caller, own)
+    }
+
+    /// Runs a part of the call in its spans. Call this within the frame of the method, which would hide them otherwise.
+    #[inline(never)]
+    pub(crate) fn run(&self, run: &mut dyn FnMut()) {
+        let _caller = self.caller.as_ref().map(Span::enter);
+        let _own = self.own.as_ref().map(Span::enter);
+        if self.own.as_ref().is_some_and(|own| !own.is_disabled()) { with_own_span(run) } else { run() }
+    }
+
+    /// Marks the call's own span as failed.
+    pub(crate) fn note_failure(&self, error: &SystemError) {
+        if let Some(own) = &self.own {
+            mark_failed(own, error);
+        }
     }
 }
 
@@ -70,8 +96,8 @@ pub(crate) fn span_of_sender() -> Option<Box<Span>> {
 
 /// Returns `true` if a one-way message that is sent now has a span of its own, or runs in that of its sender.
 #[inline]
-pub(crate) fn message_has_span() -> bool {
-    has_subscriber() && (spans_are_wanted() || (!in_method() && current_span().is_some()))
+pub(crate) fn message_has_span(settings: &Settings) -> bool {
+    has_subscriber() && (settings.wants_spans() || (!in_method() && current_span().is_some()))
 }
 
 #[inline]
@@ -97,7 +123,7 @@ pub(crate) fn callee_span(
     scope: Option<&CallScope>,
     trace: impl FnOnce() -> Option<TraceParent>,
 ) -> Option<Span> {
-    if spans_are_wanted() { Some(new_callee_span(settings, method, actor, scope, trace())) } else { None }
+    if settings.wants_spans() { Some(new_callee_span(settings, method, actor, scope, trace())) } else { None }
 }
 
 #[cold]
@@ -108,7 +134,7 @@ fn new_callee_span(
     scope: Option<&CallScope>,
     trace: Option<TraceParent>,
 ) -> Span {
-    let span = call_span!("actor_call", "server", method, actor = %actor, traceparent = Empty);
+    let span = call_span!(settings, "actor_call", "server", method, actor = %actor, traceparent = Empty);
     if let Some(trace) = trace
         && !span.is_disabled()
     {
@@ -118,6 +144,36 @@ fn new_callee_span(
         }
     }
     span
+}
+
+/// Gives a span to a call that has failed before its method began.
+#[cold]
+pub fn note_refusal(
+    settings: &Settings,
+    method: &'static MethodInfo,
+    actor: &dyn fmt::Display,
+    trace: Option<TraceParent>,
+    error: &SystemError,
+) {
+    if let Some(span) = callee_span(settings, method, actor, None, || trace) {
+        mark_failed(&span, error);
+    }
+}
+
+/// Returns the span in which a server's interceptors run, if the system has a propagator and the call a trace.
+///
+/// Without it, the spans and calls of an interceptor would begin a new trace.
+#[inline]
+#[must_use]
+pub fn interceptors_span(settings: &Settings, header: &Header) -> Option<Box<Span>> {
+    let propagator = settings.propagator()?;
+    let trace = header.trace()?;
+    let span = tracing::info_span!(target: TARGET, "actor_interceptors");
+    if span.is_disabled() {
+        return None;
+    }
+    set_parent(propagator, &span, trace, header.parent.as_ref().and_then(CallScope::trace_state));
+    Some(Box::new(span))
 }
 
 /// Gives a span its parent. Without a state of its own, it keeps that of the current span, if both are in one trace.
@@ -138,8 +194,15 @@ pub(crate) fn caller_span(
     trace: &mut Option<TraceParent>,
     state: Option<&str>,
 ) -> Option<Span> {
-    let span =
-        call_span!("actor_call_out", "client", method, server.address = Empty, server.port = Empty, actor = %actor);
+    let span = call_span!(
+        settings,
+        "actor_call_out",
+        "client",
+        method,
+        server.address = Empty,
+        server.port = Empty,
+        actor = %actor
+    );
     if span.is_disabled() {
         return None;
     }
@@ -152,41 +215,50 @@ pub(crate) fn caller_span(
     Some(span)
 }
 
-/// Runs a call or message to another node in its span. `note` marks the span as failed.
-pub(crate) fn in_span<'a, T: 'a, E: 'a>(
-    sending: BoxFuture<'a, Result<T, E>>,
+/// Runs a call or message to another node in its span, and marks that if it fails.
+pub(crate) fn in_span<'a, T: 'a, F: SystemFailure>(
+    sending: BoxFuture<'a, Result<T, F>>,
     span: Span,
-    note: fn(&E),
-) -> BoxFuture<'a, Result<T, E>> {
-    Box::pin(async move { sending.await.inspect_err(note) }.instrument(span))
+) -> BoxFuture<'a, Result<T, F>> {
+    let own = span.clone();
+    let sending = async move { sending.await.inspect_err(|error| mark_failed(&own, &system_error(error))) };
+    Box::pin(sending.instrument(span))
 }
 
-/// Marks the current span as failed if a method has returned an error.
+/// Marks the span of the running method if that has returned an error.
 #[inline]
 pub(crate) fn note_thrown(thrown: Option<ErrorType>) {
     if let Some(thrown) = thrown
-        && spans_are_wanted()
+        && in_own_span()
     {
-        note_error(thrown.name(), None);
+        mark_current(thrown);
     }
 }
 
-/// Marks the current span as failed with an error of the system.
-pub(crate) fn note_failure<F: SystemFailure>(error: &F) {
-    let error = system_error(error);
-    note_error(ErrorType::of(&error).name(), Some(&error));
+/// Marks the span of the running method, whose result cannot be sent.
+#[cold]
+pub fn note_unsent(error: &SystemError) {
+    if in_own_span() {
+        mark_failed(&Span::current(), error);
+    }
+}
+
+/// Marks the current span with a method's own error, if it is the span of a call.
+#[cold]
+pub(crate) fn mark_current(thrown: ErrorType) {
+    let span = Span::current();
+    if span.metadata().is_some_and(|span| span.target() == TARGET) {
+        mark(&span, thrown);
+    }
 }
 
 #[cold]
-fn note_error(kind: &str, error: Option<&SystemError>) {
-    let span = Span::current();
-    // If a filter has disabled the span of the call, the current one is its caller's.
-    if span.metadata().is_none_or(|span| span.target() != "distributed_actor") {
-        return;
-    }
-    span.record("error.type", kind);
+pub(crate) fn mark_failed(span: &Span, error: &SystemError) {
+    mark(span, ErrorType::of(error));
+    span.record("otel.status_description", tracing::field::display(OneLine(error)));
+}
+
+fn mark(span: &Span, error: ErrorType) {
+    span.record("error.type", error.name());
     span.record("otel.status_code", "error");
-    if let Some(error) = error {
-        span.record("otel.status_description", tracing::field::display(OneLine(error)));
-    }
 }

@@ -1,6 +1,6 @@
 //! The W3C `tracestate` of a call, and the connection to libraries that export spans.
 
-use tracing::{Span, level_filters::LevelFilter};
+use tracing::Span;
 
 use crate::TraceParent;
 
@@ -58,7 +58,7 @@ pub(crate) fn trace_state_in(propagator: &dyn TracePropagator, trace: TraceParen
 /// span's context before a call, and hands the context to it where the method runs. All spans of a request are then in
 /// one trace, on whichever nodes they are.
 ///
-/// The methods are called only if a subscriber wants the spans.
+/// With a propagator, the spans have the level `INFO` instead of `DEBUG`. Its methods are called only if a subscriber wants that level.
 pub trait TracePropagator: Send + Sync + 'static {
     /// Returns the context of the current span, or `None` if there is none.
     fn current(&self) -> Option<TraceParent>;
@@ -76,10 +76,4 @@ pub trait TracePropagator: Send + Sync + 'static {
         let _ = state;
         self.set_parent(span, parent);
     }
-}
-
-/// Returns `true` if a subscriber may want the spans of calls.
-#[inline]
-pub(crate) fn spans_are_wanted() -> bool {
-    LevelFilter::current() >= LevelFilter::DEBUG
 }

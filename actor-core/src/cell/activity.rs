@@ -389,7 +389,7 @@ impl<S: ActorSystem> ActorCell<S> {
         if message.kind == MethodKind::Async {
             return self.begin_message(state, method, mode, runner);
         }
-        if RunningJob::is_needed(method, mode) {
+        if RunningJob::is_needed(self, method, mode) {
             return self.run_message_as_job(state, method, mode);
         }
         self.run_sync_message(state, method, None)
@@ -520,10 +520,11 @@ impl<S: ActorSystem> ActorCell<S> {
                 }
                 is_taken
             })?;
-            match job.deadline_passed() {
-                Some(error) if is_over => self.refuse(job, error),
-                _ => return Some(job),
+            if !is_over {
+                return Some(job);
             }
+            let error = job.given_up();
+            self.refuse(job, error);
         }
     }
 

@@ -29,7 +29,6 @@ use crate::{
         frame::MethodKind,
         header::Header,
         scope::Named,
-        trace::spans_are_wanted,
     },
     catch_panic,
     scheduler::{dispatcher::Entered, estimate::RunMode, inline::has_stack_left},
@@ -135,9 +134,9 @@ impl<S: ActorSystem> ActorCell<S> {
         let mut job = None;
         // The method or its nested calls can see the header, so it has to be built.
         let shows_call = !is_bare || method.uses_context();
-        if shows_call || RunningJob::is_needed(method, mode) {
+        if shows_call || RunningJob::is_needed(self, method, mode) {
             let job = job.insert(RunningJob::new(Some(method), MethodKind::Sync));
-            if shows_call || method.is_async() || spans_are_wanted() {
+            if shows_call || method.is_async() || self.system.settings().wants_spans() {
                 match open() {
                     Ok(mut header) => job.begin_call(self, method, &mut header, mode),
                     Err(error) => {

@@ -137,7 +137,8 @@ impl<S: ActorSystem> AnyLocal<S> {
         let Some(ticket) = call.ticket_at(&**self.0) else { return call.cancel() };
         call.set_cancelled();
         if let Some(job) = self.0.mailbox.withdraw(ticket) {
-            self.0.refuse(job, SystemError::Cancelled);
+            let error = job.given_up();
+            self.0.refuse(job, error);
         }
     }
 
@@ -264,8 +265,9 @@ impl<S: ActorSystem> QueuesCalls for ActorCell<S> {
     fn cancel_queued(self: Arc<Self>, ticket: u64) {
         let Some(job) = self.mailbox.withdraw(ticket) else { return };
         let cell = self.clone();
+        let error = job.given_up();
         // Without a runtime the task is dropped, and the handler with it.
-        drop(self.execute(Box::pin(async move { cell.refuse(job, SystemError::Cancelled) })));
+        drop(self.execute(Box::pin(async move { cell.refuse(job, error) })));
     }
 }
 

@@ -3,14 +3,15 @@
 use std::{any::Any, future::poll_fn, marker::PhantomData, sync::Arc, task::Poll};
 
 use actor_wire::drop_safely;
+use tracing::Span;
 
 use super::{Work, WorkPart, nothing};
 use crate::{
     Arguments, BoxFuture, CallScope, Callable, CancelToken, DeclaredOf, Delegated, Method, MethodInfo, OnceReply,
     Outcome, Reply, SystemError,
     call::{
-        delegated::ReplySource, enqueue::panicked, frame::MethodFrame, parts::CallParts, reply_cell::ReplyReceiver,
-        result_to::Receiver,
+        delegated::ReplySource, enqueue::panicked, frame::MethodFrame, header::Header, parts::CallParts,
+        reply_cell::ReplyReceiver, result_to::Receiver, spans::JobSpans,
     },
     system::any_result::ResultSlot,
 };
@@ -73,6 +74,7 @@ async fn reply_to<M: Method<A>, A: ?Sized + Callable>(
         ReplySource::Later(reply) => reply,
     };
     waiting.owes_reply = true;
+    waiting.spans = JobSpans::of_running(waiting.span_of_caller.take());
     let scope = CallScope::current();
     // The actor does not wait, so the other actor may call it without a deadlock.
     waiting.scope = if is_stored { scope.clone() } else { scope.as_ref().map(CallScope::beside) };
@@ -97,6 +99,10 @@ pub(super) struct DelegatedCall {
     once: Option<Arc<OnceReply>>,
     /// Cancelled when the caller gives up.
     cancel: Option<CancelToken>,
+    times: Header,
+    span_of_caller: Option<Span>,
+    /// Set once the method has returned. They keep the call's span open until the reply.
+    spans: Option<Box<JobSpans>>,
     /// `true` once the method has returned without a reply. Until then, its job reports failures.
     owes_reply: bool,
 }
@@ -106,7 +112,9 @@ impl DelegatedCall {
         let answer = call.and_then(|call| call.answer.clone());
         let cancel = call.and_then(|call| call.cancel.clone());
         let once = call.and_then(|call| call.once.clone());
-        Self { method, scope: None, answer, once, cancel, owes_reply: false }
+        let times = call.map(|call| call.header.times()).unwrap_or_default();
+        let span_of_caller = call.and_then(|call| call.span.as_deref()).cloned();
+        Self { method, scope: None, answer, once, cancel, times, span_of_caller, spans: None, owes_reply: false }
     }
 
     /// Awaits the delegated reply, and passes it to `done`. Fails the call if the reply fails, panics or is cancelled.
@@ -117,10 +125,10 @@ impl DelegatedCall {
         let mut pending = reply.as_mut();
         let result = poll_fn(move |cx| {
             if this.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
-                return Poll::Ready(Err(SystemError::Cancelled));
+                return Poll::Ready(Err(this.times.given_up(Outcome::Unknown)));
             }
             let mut polled = Poll::Pending;
-            match frame.catch(None, || polled = pending.as_mut().poll(cx)) {
+            match frame.catch(None, || this.in_spans(&mut || polled = pending.as_mut().poll(cx))) {
                 Ok(()) => polled,
                 Err(message) => Poll::Ready(Err(panicked(this.method.name(), message))),
             }
@@ -130,13 +138,32 @@ impl DelegatedCall {
         match (result, self.once.take()) {
             (Ok(reply), _) => {
                 self.owes_reply = false;
-                done(reply);
+                let mut delivery = Some((done, reply));
+                self.in_spans(&mut || {
+                    if let Some((done, reply)) = delivery.take() {
+                        done(reply);
+                    }
+                });
             }
             (Err(error), Some(once)) => {
                 self.owes_reply = false;
+                self.note_failure(&error);
                 once.record_failure(error);
             }
             (Err(error), None) => self.fail(error),
+        }
+    }
+
+    fn in_spans(&self, run: &mut dyn FnMut()) {
+        match &self.spans {
+            Some(spans) => spans.run(run),
+            None => run(),
+        }
+    }
+
+    fn note_failure(&self, error: &SystemError) {
+        if let Some(spans) = &self.spans {
+            spans.note_failure(error);
         }
     }
 
@@ -145,6 +172,7 @@ impl DelegatedCall {
         if !std::mem::take(&mut self.owes_reply) {
             return;
         }
+        self.note_failure(&error);
         match (self.answer.take(), &self.scope) {
             (Some(answer), _) => answer.fail(error),
             (None, Some(scope)) => scope.dead_letter(self.method, error),

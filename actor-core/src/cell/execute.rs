@@ -267,6 +267,10 @@ impl<S: ActorSystem> Recipient<S> for RemoteCaller<S> {
     }
 
     fn wait(&mut self, header: Header) -> (Receiver<S>, Box<CallParts>) {
-        self.wait_for(header, None)
+        let (receiver, parts) = self.wait_for(header, None);
+        if let Receiver::Peer(answer, _) = &receiver {
+            answer.set_begun();
+        }
+        (receiver, parts)
     }
 }

@@ -109,9 +109,9 @@ impl<S: ActorSystem> Envelope<S> {
         })
     }
 
-    /// Returns the error for a call whose deadline has passed before it could begin.
-    pub(super) fn deadline_passed(&self) -> Option<SystemError> {
-        Some(self.call()?.header.deadline_passed(Outcome::NotExecuted))
+    /// Returns the error for a call that is [over](Self::is_over) before it could begin.
+    pub(super) fn given_up(&self) -> SystemError {
+        self.call().map_or(SystemError::Cancelled, |call| call.header.given_up(Outcome::NotExecuted))
     }
 
     #[inline(always)]

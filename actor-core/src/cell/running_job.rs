@@ -21,8 +21,7 @@ use crate::{
         frame::{MethodFrame, MethodKind, OpensScope, PanicText},
         header::Header,
         parts::{CallParts, Purpose},
-        spans::{JobSpans, callee_span, note_failure, span_of_caller},
-        trace::spans_are_wanted,
+        spans::{JobSpans, callee_span, span_of_caller},
     },
     scheduler::{estimate::RunMode, next_task::note_long_wait},
     statistics::Calling,
@@ -91,7 +90,7 @@ impl Interruption {
         cx: &mut TaskContext<'_>,
     ) -> Option<Self> {
         if call.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
-            return Some(Self::GivenUp(SystemError::Cancelled));
+            return Some(Self::GivenUp(call.header.given_up(Outcome::Unknown)));
         }
         let is_late = expiry.poll(system, call.header.deadline?, cx).is_ready();
         if is_late { Some(Self::GivenUp(call.header.deadline_passed(Outcome::Unknown))) } else { None }
@@ -113,8 +112,8 @@ impl RunningJob {
 
     /// Returns `true` if a `fn` needs a job even though its call has nothing to pass on.
     #[inline(always)]
-    pub(super) fn is_needed(method: &MethodInfo, mode: RunMode) -> bool {
-        mode != RunMode::Inline || method.is_async() || spans_are_wanted()
+    pub(super) fn is_needed<S: ActorSystem>(cell: &ActorCell<S>, method: &MethodInfo, mode: RunMode) -> bool {
+        mode != RunMode::Inline || method.is_async() || cell.system.settings().wants_spans()
     }
 
     /// Begins a job from the mailbox. Returns `false` if the call has expired, was cancelled, or has waited too long.
@@ -188,7 +187,7 @@ impl RunningJob {
         {
             self.frame.open(cell);
         }
-        if measured.is_some() || spans_are_wanted() {
+        if measured.is_some() || cell.system.settings().wants_spans() {
             self.begin_record(cell, method, measured);
         }
     }
@@ -392,8 +391,10 @@ impl RunningJob {
         run: &mut dyn FnMut() -> Poll<()>,
     ) -> Result<Poll<()>, PanicText> {
         let _running = note_running(system, self.frame.method);
-        let _entered = self.spans().map(JobSpans::enter);
-        self.frame.catch(actor, run)
+        let Some(spans) = self.spans() else { return self.frame.catch(actor, run) };
+        let mut polled = Poll::Pending;
+        self.frame.catch(actor, || spans.run(&mut || polled = run()))?;
+        Ok(polled)
     }
 
     /// Returns `true` if the job runs a hook. Its panic ends even an actor that goes on after other panics.
@@ -523,8 +524,8 @@ impl RunningJob {
     #[cold]
     fn note_failure(&self, error: &SystemError) {
         ErrorType::set_latest(Some(ErrorType::of(error)));
-        if let Some(span) = self.spans().and_then(|spans| spans.own.as_ref()) {
-            span.in_scope(|| note_failure(error));
+        if let Some(spans) = self.spans() {
+            spans.note_failure(error);
         }
     }
 
@@ -558,7 +559,7 @@ fn is_wanted<S: ActorSystem>(
         return Err(Some(call.header.deadline_passed(Outcome::NotExecuted)));
     }
     if call.cancel.as_ref().is_some_and(CancelToken::is_cancelled) {
-        return Err(Some(SystemError::Cancelled));
+        return Err(Some(call.header.given_up(Outcome::NotExecuted)));
     }
     if call.may_be_shed
         && (is_late || cell.system.settings().queue_time_limit().is_some())

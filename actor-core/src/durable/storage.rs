@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     BoxFuture, DistributedActor, Local, MethodInfo, OnceId, Outcome, PostMark, Presence, SystemError,
-    call::reply_cell::ReplyReceiver,
+    call::{reply_cell::ReplyReceiver, spans::JobSpans},
 };
 
 /// Loads and saves the state of one actor. For crates that keep actors in a store.
@@ -116,6 +116,8 @@ pub struct HeldReply {
     pub(super) method: Option<&'static MethodInfo>,
     pub(super) effects: Option<Box<Effects>>,
     held_at: Instant,
+    /// Keeps the call's span open until the reply.
+    spans: Option<Box<JobSpans>>,
 }
 
 impl HeldReply {
@@ -131,6 +133,7 @@ impl HeldReply {
             method: None,
             effects: None,
             held_at: now(),
+            spans: JobSpans::of_running(None),
         }
     }
 
@@ -175,9 +178,15 @@ impl HeldReply {
         // Before the caller continues, which may read the state next.
         self.change.decide(saved.is_ok());
         self.presence.reply_finished();
-        match saved {
-            Ok(()) => answer.release(),
-            Err(error) => answer.fail(error),
+        match (saved, self.spans.take()) {
+            (Ok(()), Some(spans)) => spans.run(&mut || answer.release()),
+            (Ok(()), None) => answer.release(),
+            (Err(error), spans) => {
+                if let Some(spans) = spans {
+                    spans.note_failure(&error);
+                }
+                answer.fail(error);
+            }
         }
     }
 }

@@ -42,6 +42,13 @@ impl ErrorType {
         Self { name: error.variant_name(), is_own: false, may_have_run: error.outcome() != Outcome::NotExecuted }
     }
 
+    /// Returns this class for a call of which the system knows whether its method has begun. An outcome does not always show that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_begun(self, has_begun: bool) -> Self {
+        Self { may_have_run: has_begun, ..self }
+    }
+
     /// Returns OpenTelemetry's class for errors of which nothing more is known.
     pub(super) fn other(is_own: bool) -> Self {
         Self { name: "_OTHER", is_own, may_have_run: true }

@@ -172,6 +172,8 @@ impl Statistics {
     }
 
     /// Counts a failed call whose type of error is known: see [`failed`](Self::failed).
+    ///
+    /// If the error shows that the method has not run, a callee also counts the call itself.
     pub fn failed_with<I: Shown>(
         &self,
         method: &'static MethodInfo,
@@ -181,8 +183,9 @@ impl Statistics {
         error: &dyn Fn() -> String,
     ) {
         let (entry, is_own) = self.entry(method, side);
-        entry.fail(is_own);
+        // In this order, a reader never sees more failures than calls.
         self.table().errors.count(method, side, error_type);
+        entry.fail(is_own);
         if !error_type.is_own() || self.is_watched() {
             let one_way = false;
             self.note_failure(actor, method.name(), one_way, error);
@@ -266,19 +269,33 @@ impl Statistics {
         until > 0 && now().saturating_duration_since(self.begun) < Duration::from_millis(until)
     }
 
-    /// Adds up the calls of each method.
+    /// Adds up the calls of each method, including those that were refused.
     #[must_use]
     pub fn methods(&self) -> Vec<MethodTotals> {
-        let mut sums = BTreeMap::new();
-        for table in self.all_tables() {
-            table.add_to(&mut sums);
+        let (sums, errors) = self.sums();
+        let mut totals: BTreeMap<_, _> = sums.into_iter().map(|(key, sum)| (key, sum.complete())).collect();
+        for ((method, side, _), sum) in errors {
+            // A callee counts a call when its method begins, which that of a refused call never does.
+            if side == CallSide::Callee
+                && let Some(totals) = totals.get_mut(&(method, side))
+            {
+                let refused = sum.calls - sum.runs;
+                totals.calls += refused;
+                totals.latencies[0] += refused;
+            }
         }
-        sums.into_values().map(table::Sum::complete).collect()
+        totals.into_values().collect()
     }
 
     /// Adds up the calls that have ended, apart for each method and type of error.
     #[must_use]
     pub fn durations(&self) -> Vec<DurationTotals> {
+        let (sums, errors) = self.sums();
+        self.reported.update(sums.into_values().map(|sum| sum.ended().complete()).collect(), &errors)
+    }
+
+    /// Adds up the counters and the errors of all threads.
+    fn sums(&self) -> (BTreeMap<(&'static str, CallSide), table::Sum>, errors::ErrorSums) {
         let mut sums = BTreeMap::new();
         let mut errors = BTreeMap::new();
         // In this order, a call that fails meanwhile is not taken for a success.
@@ -288,7 +305,7 @@ impl Statistics {
         for table in self.all_tables() {
             table.errors.add_to(&mut errors);
         }
-        self.reported.update(sums.into_values().map(|sum| sum.ended().complete()).collect(), &errors)
+        (sums, errors)
     }
 
     /// Returns which methods have called which others since a tool began to [watch](Self::watch).

@@ -64,7 +64,7 @@ pub struct MethodTotals {
     pub method: &'static MethodInfo,
     /// The side of the calls.
     pub side: CallSide,
-    /// The number of calls that have ended, and of short ones that have begun.
+    /// The number of calls that have ended or were refused, and of short ones that have begun.
     pub calls: u64,
     /// The number of calls that have failed.
     pub failures: u64,

@@ -138,6 +138,11 @@ pub trait AwaitedResult<S: ActorSystem>: Send {
     fn has_waker(&self) -> bool {
         false
     }
+
+    /// Returns `true` if a local call has failed after its method had begun. The error of a lost change does not show that.
+    fn has_failed_late(&self) -> bool {
+        false
+    }
 }
 
 /// An [`AwaitedResult`] in a box.

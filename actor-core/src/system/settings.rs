@@ -11,8 +11,9 @@ use std::{
 };
 
 use actor_wire::FOR_EVER;
+use tracing::level_filters::LevelFilter;
 
-use crate::{TracePropagator, call::trace::spans_are_wanted, scheduler::pool::ReadyPool};
+use crate::{TracePropagator, scheduler::pool::ReadyPool};
 
 /// Limits and timeouts of the local runtime.
 ///
@@ -98,7 +99,7 @@ impl Settings {
         }
     }
 
-    /// Connects the spans of calls with a library that exports them.
+    /// Connects the spans of calls with a library that exports them. The spans then have the level `INFO`.
     #[must_use]
     pub fn propagate_traces(mut self, propagator: impl TracePropagator) -> Self {
         self.propagator = Some(Provided(Arc::new(propagator)));
@@ -162,10 +163,19 @@ impl Settings {
         self.provided.iter().find_map(|Provided(value)| value.downcast_ref())
     }
 
+    /// Returns `true` if a subscriber may want the spans of calls.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn wants_spans(&self) -> bool {
+        let level = LevelFilter::current();
+        level >= LevelFilter::INFO && (self.propagator.is_some() || level >= LevelFilter::DEBUG)
+    }
+
     /// Returns the propagator, if a subscriber may want the spans of calls.
     #[inline]
     pub(crate) fn propagator(&self) -> Option<&dyn TracePropagator> {
-        if spans_are_wanted() { self.propagator.as_ref().map(|Provided(propagator)| &**propagator) } else { None }
+        if self.wants_spans() { self.propagator.as_ref().map(|Provided(propagator)| &**propagator) } else { None }
     }
 
     /// Marks the system of actors that were spawned without a node. No other node can reach them.

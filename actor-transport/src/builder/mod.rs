@@ -296,7 +296,7 @@ impl NodeBuilder {
 
     /// Connects the spans of calls with a library that exports them, such as OpenTelemetry.
     ///
-    /// The spans of a request are then in one trace, on whichever nodes they are.
+    /// The spans of a request are then in one trace, on whichever nodes they are. They have the level `INFO` instead of `DEBUG`.
     #[must_use]
     pub fn propagate_traces(mut self, propagator: impl TracePropagator) -> Self {
         self.node.settings = self.node.settings.propagate_traces(propagator);

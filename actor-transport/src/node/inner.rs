@@ -21,7 +21,7 @@ use tokio::sync::{Notify, oneshot};
 use super::{
     HandleRole, Inner, Node, NodeStage, OnDeadLetter,
     actors::{kept::KeptActors, lent::LentActors, table::Actors},
-    calls::{admission::Admit, error_policy::ErrorPolicy, passing::is_noting},
+    calls::{admission::Admit, error_policy::ErrorPolicy, failures::FailureLog, passing::is_noting},
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     extension::Extensions,
     guests::{Guest, Guests},
@@ -92,6 +92,7 @@ impl Inner {
             next_call: AtomicU64::new((id.to_bits() as u64) | 1),
             once_numbers: OnceNumbers::default(),
             statistics: Statistics::default(),
+            failure_log: FailureLog::default(),
             deliveries: Arc::default(),
             dead_letters: AtomicU64::new(0),
             on_dead_letter,

@@ -42,7 +42,9 @@ use tokio::sync::Notify;
 
 use self::{
     actors::{held::HeldActors, kept::KeptActors, lent::LentActors, table::Actors, watches::Watches},
-    calls::{callee_versions::CalleeVersions, error_policy::ErrorPolicy, running::CancellableCalls},
+    calls::{
+        callee_versions::CalleeVersions, error_policy::ErrorPolicy, failures::FailureLog, running::CancellableCalls,
+    },
     connect::{
         connector::Connector,
         identity::{Authorize, PeerIdentity},
@@ -163,6 +165,7 @@ pub(crate) struct Inner {
     next_call: AtomicU64,
     once_numbers: OnceNumbers,
     pub(crate) statistics: Statistics,
+    pub(crate) failure_log: FailureLog,
     /// Each task that delivers or reports a message has a clone.
     deliveries: Arc<()>,
     dead_letters: AtomicU64,

@@ -367,4 +367,12 @@ impl ResultHandler for NodeHandler {
             reply.on_forwarded();
         }
     }
+
+    fn __set_begun(&mut self, has_begun: bool) {
+        match self {
+            Self::Peer(reply) => reply.call.set_begun(has_begun),
+            Self::Encoded(reply) => reply.set_begun(has_begun),
+            Self::Recorded(..) => {}
+        }
+    }
 }

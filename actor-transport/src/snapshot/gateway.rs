@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
 };
 
-use actor_wire::lock;
+use actor_wire::{LogLimit, lock};
 use serde::{Deserialize, Serialize};
 
 /// The figures of all gateways of a node together.
@@ -26,6 +26,7 @@ pub struct GatewayCounters {
     sockets: Arc<AtomicU64>,
     subscribers: Arc<AtomicU64>,
     refusals: Mutex<Vec<(&'static str, u64)>>,
+    log: LogLimit,
 }
 
 /// Counts a socket or a stream, until this is dropped.
@@ -54,6 +55,9 @@ impl GatewayCounters {
             if *known == reason {
                 *count += 1;
             }
+        }
+        if let Some(line) = self.log.admit(reason) {
+            tracing::warn!(target: "distributed_actor", reason, skipped = line.skipped, "the gateway has refused a request");
         }
     }
 

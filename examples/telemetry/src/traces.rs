@@ -53,7 +53,7 @@ pub fn export(service: &str) -> Result<SdkTracerProvider, ExporterBuildError> {
         .with_batch_exporter(SpanExporter::builder().with_tonic().build()?)
         .build();
     // The spans of calls, and those of this program. The exporter makes spans, too, and must not export them.
-    let wanted = Targets::new().with_target("distributed_actor", Level::DEBUG).with_target("telemetry", Level::INFO);
+    let wanted = Targets::new().with_target("distributed_actor", Level::INFO).with_target("telemetry", Level::INFO);
     let layer = tracing_opentelemetry::layer().with_tracer(provider.tracer("distributed-actor"));
     registry().with(layer.with_filter(wanted)).init();
     Ok(provider)

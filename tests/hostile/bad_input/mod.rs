@@ -113,6 +113,23 @@ impl Scene {
     }
 }
 
+#[tokio::test]
+async fn calls_of_invented_methods_are_counted_as_one_method() {
+    let scene = Scene::begin().await;
+    let mut peer = Peer::shake_hands(&scene, 77).await;
+    for number in 0..100 {
+        for instance in [0, scene.victim.id().instance(), 1_000_000 + number] {
+            let name = format!("invented::Type{number}::method{number}");
+            peer.ask_actor(instance, &name, &[]).await.unwrap_err();
+        }
+    }
+    let mut methods = scene.server.snapshot(&Default::default()).methods;
+    methods.retain(|method| method.method != "halve");
+    let counted: Vec<_> = methods.iter().map(|method| (&*method.actor_type, method.calls, method.failures)).collect();
+    assert_eq!(counted, [("_OTHER", 300, 300)]);
+    scene.end().await;
+}
+
 /// A connection that does not begin with the protocol's greeting is closed at once, without an answer.
 #[tokio::test]
 async fn a_stranger_on_the_port_is_closed_without_an_answer() {

@@ -77,8 +77,13 @@ impl Peer {
 
     /// Calls the node itself with these arguments, and waits for the answer.
     pub(crate) async fn ask_node(&mut self, method: &str, body: &[u8]) -> Result<Bytes, SystemError> {
+        self.ask_actor(0, method, body).await
+    }
+
+    /// Calls a method of any name, and waits for the answer.
+    pub(crate) async fn ask_actor(&mut self, instance: u64, method: &str, body: &[u8]) -> Result<Bytes, SystemError> {
         let method = MethodKey { hash: MethodInfo::hash_of(method), name: method, signature: "", structure: 0 };
-        let (key, bytes) = self.call_of(0, method, body);
+        let (key, bytes) = self.call_of(instance, method, body);
         self.stream.write_all(&bytes).await.unwrap();
         self.answer(key).await
     }

@@ -51,7 +51,7 @@ impl Extension for ForeignActors {
             return Some(Err(SystemError::UnknownMethod { method: method.name.clone() }));
         };
         let begin: BeginCall = Arc::new(move |link, decoder, mut reply, incoming| {
-            reply.found(info);
+            reply.call.begin(&link.inner, info);
             let running = actor.call(info, decoder, reply.into(), incoming);
             let token = CancelToken::new();
             let cancel = token.clone();

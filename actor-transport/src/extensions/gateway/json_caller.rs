@@ -167,7 +167,7 @@ fn read_error(
     }
     let mut error = Encoded::new(json.clone(), Vec::new());
     let verdict = judge.zip(value).and_then(|(judge, value)| judge(value));
-    error.report = Some(Box::new(ErrorReport { json, verdict, class }));
+    error.report = Some(Box::new(ErrorReport { json, verdict }));
     Some(CallError::Actor(error))
 }
 

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use actor_core::{
-    __json::JsonForms, ActorId, AnyLocal, AnyRef, BoxFuture, CallError, Credential, IncomingCall, MethodInfo,
+    __json::JsonForms, ActorId, AnyLocal, AnyRef, BoxFuture, CallError, Credential, Header, IncomingCall, MethodInfo,
     MethodSchema, MethodTypes, SystemError,
 };
 use actor_wire::{now, now_or_never, sort_by};
@@ -15,6 +15,7 @@ use crate::node::{
     calls::{
         arguments::NodeDecoder,
         encoded::{Encoded, ErrorJudge, WrittenArguments},
+        failures::Served,
         here::{EncodedCall, RunningCall},
     },
     intercept::entry::{LetIn, let_in},
@@ -181,10 +182,10 @@ impl NamedActor {
         call: IncomingCall,
         token: Option<&str>,
     ) -> Result<LetIn, SystemError> {
-        if self.inner.stage() != NodeStage::Running {
-            return Err(SystemError::ShuttingDown);
-        }
         let mut header = call.into_header();
+        if self.inner.stage() != NodeStage::Running {
+            return Err(self.refuse_in_shutdown(method, &header));
+        }
         header.with_rare(|rare| rare.credential = token.map(Credential::new));
         let_in(&self.inner, self.inner.served_call(self.id, method, self.types_of(method), length), header).await
     }
@@ -211,8 +212,15 @@ impl NamedActor {
             return self.begin_call(method, arguments, written, call, json, judge);
         }
         let (encoded, handler) = EncodedCall::new(&self.inner, method);
-        handler.on_failure(SystemError::ShuttingDown);
+        handler.on_failure(self.refuse_in_shutdown(method, &call.into_header()));
         encoded
+    }
+
+    /// Reports a call that comes during a shutdown, and returns its error.
+    fn refuse_in_shutdown(&self, method: &'static MethodInfo, header: &Header) -> SystemError {
+        let error = SystemError::ShuttingDown;
+        Served { inner: &self.inner, actor: self.id, from: None }.refuse(method, header, &error);
+        error
     }
 
     /// Does what [`call_with`](Self::call_with) does, for a call that the node has accepted. So it also runs during a shutdown.
@@ -243,15 +251,17 @@ impl NamedActor {
         let mut decoder =
             NodeDecoder::new(arguments.body, arguments.streams, self.inner.decode_context().with_json(json));
         decoder.set_written(written);
-        let handler = NodeHandler::Encoded(handler);
         encoded.running = match &self.target {
             Target::Local(actor) => {
                 // As for a local call, the caller's own task runs short methods.
                 call.inline = true;
                 call.trace = call.trace.map(|trace| trace.child(self.inner.mint_call()));
-                actor.execute(method, decoder, handler, call).map(RunningCall::Here)
+                handler.reach_actor(self.id, call.trace);
+                actor.execute(method, decoder, NodeHandler::Encoded(handler), call).map(RunningCall::Here)
             }
-            Target::Reference(actor) => Some(RunningCall::Elsewhere(actor.call(method, decoder, handler, call))),
+            Target::Reference(actor) => {
+                Some(RunningCall::Elsewhere(actor.call(method, decoder, NodeHandler::Encoded(handler), call)))
+            }
         };
         encoded
     }

@@ -78,13 +78,16 @@ fn construct(
     link: &Arc<PeerLink>,
     Constructor { entry, pace }: &Constructor,
     mut decoder: NodeDecoder,
-    reply: NodeReply,
+    mut reply: NodeReply,
     call: IncomingCall,
 ) -> Option<CancelToken> {
     // If the constructor blocks this thread, another task may take over the reading, and serve the later requests.
     takeover::allow();
     match prepare(link, &mut decoder, reply.method()) {
-        Ok(keep) => entry.execute(&Node::without_guard(link.inner.clone()), decoder, reply.into(), call, pace, keep),
+        Ok(keep) => {
+            reply.call.begin(&link.inner, entry.info());
+            entry.execute(&Node::without_guard(link.inner.clone()), decoder, reply.into(), call, pace, keep)
+        }
         Err(error) => {
             reply.fail(error);
             None

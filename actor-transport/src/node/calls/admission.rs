@@ -166,6 +166,14 @@ pub(super) fn admit_unknown(
     call: &mut Header,
 ) -> Result<&'static MethodInfo, SystemError> {
     // A hook that allows some methods must see the real one, or its caller would not learn that the actor has moved.
+    let unknown = if constructs { &UNKNOWN_CONSTRUCTOR } else { &UNKNOWN_METHOD };
+    let method = listed_method(name, constructs).unwrap_or(unknown);
+    admit_call(link, method, call).map_err(|refusal| renamed(refusal, method, name))?;
+    Ok(method)
+}
+
+/// Returns the method or the constructor of this program that has this name.
+pub(super) fn listed_method(name: &str, constructs: bool) -> Option<&'static MethodInfo> {
     // An instance of a generic protocol that was never used here is listed only without its generic arguments.
     let listed = match (name.split_once('<'), name.rsplit_once(">::")) {
         (Some((protocol, _)), Some((_, method))) => {
@@ -173,10 +181,7 @@ pub(super) fn admit_unknown(
         }
         _ => None,
     };
-    let known = listed.or_else(|| MethodInfo::find(name)).filter(|method| method.constructs() == constructs);
-    let method = known.unwrap_or(if constructs { &UNKNOWN_CONSTRUCTOR } else { &UNKNOWN_METHOD });
-    admit_call(link, method, call).map_err(|refusal| renamed(refusal, method, name))?;
-    Ok(method)
+    listed.or_else(|| MethodInfo::find(name)).filter(|method| method.constructs() == constructs)
 }
 
 /// Replaces the name of the method in a refusal, so that the peer does not learn which one the hook has seen.

@@ -2,7 +2,7 @@
 
 use std::{any::Any, fmt, pin::Pin, sync::Arc};
 
-use actor_core::{ErrorType, Schema, SystemError};
+use actor_core::{Schema, SystemError};
 use bytes::Bytes;
 use futures_core::Stream;
 
@@ -31,7 +31,6 @@ pub struct ErrorReport {
     pub json: Bytes,
     /// What the call's [`ErrorJudge`] has returned.
     pub verdict: Option<Box<dyn Any + Send>>,
-    pub(crate) class: ErrorType,
 }
 
 /// Looks at a method's own error while that still has its type.

@@ -6,7 +6,10 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_core::{ActorId, CallError, CodecError, DeadLetter, EncodeBuffer, MethodInfo, SystemError};
+use actor_core::{
+    __spans::note_unsent, ActorId, CallError, CodecError, DeadLetter, EncodeBuffer, MethodInfo, SystemError,
+    TraceParent,
+};
 use actor_wire::now;
 use bytes::Bytes;
 use futures_core::Stream;
@@ -16,6 +19,7 @@ use super::{
     any_value::{Encodable, Thrown},
     encoded::{Encoded, ErrorJudge, ErrorReport},
     error_policy::opaque_text_of,
+    failures::{CallRecord, Served},
     json,
     passing::{ItemBatch, ItemSource, Passed, noting},
     reply::{NodeReply, unanswered},
@@ -39,6 +43,8 @@ pub struct EncodedReply {
     /// Looks at the method's own error before its type is lost. Its result becomes the `verdict` of the `ErrorReport`.
     /// Boxed, so that the handler of a peer's call is cheap to move.
     pub(crate) judge: Option<Box<ErrorJudge>>,
+    /// Set if the call goes straight to an actor of this node. A reference counts the failures of its calls itself.
+    served: Option<Box<(ActorId, CallRecord)>>,
 }
 
 /// Where an encoded result goes.
@@ -59,7 +65,40 @@ const AS_BINARY: bool = false;
 
 impl EncodedReply {
     pub(crate) fn new(inner: &Arc<Inner>, method: &'static MethodInfo, to: ReplyTo) -> Self {
-        Self { inner: inner.clone(), method, to: Some(to), is_json: false, wants_names: None, judge: None }
+        Self {
+            inner: inner.clone(),
+            method,
+            to: Some(to),
+            is_json: false,
+            wants_names: None,
+            judge: None,
+            served: None,
+        }
+    }
+
+    /// Notes that the call is passed to an actor of this node, which has to count its failure.
+    pub(crate) fn reach_actor(&mut self, actor: ActorId, trace: Option<TraceParent>) {
+        self.served = Some(Box::new((actor, CallRecord::at_actor(&self.inner, self.method, trace))));
+    }
+
+    /// Notes whether the method of a call that has waited has begun.
+    pub(crate) fn set_begun(&mut self, has_begun: bool) {
+        if let Some(ReplyTo::Gateway(reply)) = &mut self.to {
+            reply.call.set_begun(has_begun);
+        } else if let Some((record, _)) = self.record() {
+            record.set_begun(has_begun);
+        }
+    }
+
+    fn record(&mut self) -> Option<(&mut CallRecord, Served<'_>)> {
+        let (actor, record) = &mut **self.served.as_mut()?;
+        Some((record, Served { inner: &self.inner, actor: *actor, from: None }))
+    }
+
+    fn note_failure(&mut self, error: &SystemError) {
+        if let Some((record, call)) = self.record() {
+            record.failed(call, error);
+        }
     }
 
     pub(crate) fn is_one_way(&self) -> bool {
@@ -84,7 +123,7 @@ impl EncodedReply {
     }
 
     /// Encodes the method's own error. Gateways show its JSON in every protocol.
-    fn encode_error(&self, Thrown { encodable, error, class }: Thrown<'_>) -> Result<Encoded, SystemError> {
+    fn encode_error(&self, Thrown { encodable, error, .. }: Thrown<'_>) -> Result<Encoded, SystemError> {
         let mut encoded = self.encode(encodable, self.is_json)?;
         if let Some(ReplyTo::Caller(_)) = self.to {
             let json = if self.is_json {
@@ -93,18 +132,21 @@ impl EncodedReply {
                 self.encode(encodable, AS_JSON).unwrap_or_default().body
             };
             let verdict = self.judge.as_ref().and_then(|judge| judge(error));
-            encoded.report = Some(Box::new(ErrorReport { json, verdict, class }));
+            encoded.report = Some(Box::new(ErrorReport { json, verdict }));
         } else if let Some(ReplyTo::Gateway(_)) = self.to {
             // The gateway needs the error's value to choose the status, and may not be able to decode that from the JSON.
             // So it gets the binary encoding, too.
             let binary = self.encode(encodable, AS_BINARY).unwrap_or_default().body;
             let json = std::mem::replace(&mut encoded.body, binary);
-            encoded.report = Some(Box::new(ErrorReport { json, verdict: None, class }));
+            encoded.report = Some(Box::new(ErrorReport { json, verdict: None }));
         }
         Ok(encoded)
     }
 
     pub(crate) fn send(&mut self, result: EncodedResult) {
+        if let Err(CallError::System(error)) = &result {
+            self.note_failure(error);
+        }
         match self.to.take() {
             // The caller may have given up.
             Some(ReplyTo::Caller(caller)) => drop(caller.send(result)),
@@ -114,11 +156,16 @@ impl EncodedReply {
     }
 
     pub(crate) fn returned(mut self, value: &dyn Encodable) {
-        let result = self.encode(value, self.is_json).map_err(CallError::System);
+        let result = self.encode(value, self.is_json).inspect_err(note_unsent).map_err(CallError::System);
         self.send(result);
     }
 
     pub(crate) fn threw(mut self, thrown: Thrown<'_>) {
+        if let Some(ReplyTo::Gateway(reply)) = &mut self.to {
+            reply.count_thrown(thrown.class);
+        } else if let Some((record, call)) = self.record() {
+            record.threw(call, thrown.class);
+        }
         let error = if self.inner.errors.allows_type(thrown.error.type_id()) {
             self.encode_error(thrown).map_or_else(CallError::System, CallError::Actor)
         } else {
@@ -128,6 +175,7 @@ impl EncodedReply {
     }
 
     pub(crate) fn on_failure(mut self, error: SystemError) {
+        self.note_failure(&error);
         if let Some(ReplyTo::Nowhere(actor)) = self.to {
             return self.inner.dead_letter(&DeadLetter::new(actor.to_string(), self.method.name(), error));
         }

@@ -46,8 +46,10 @@ pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemE
             actor.serve(method, decoder, handler, Incoming { header, inline: false, once: Some(once) });
             return await_result(&inner, &times, result).await;
         }
-        let incoming = Incoming { header, inline: false, once: None };
-        let execute = |handler| actor.serve(method, decoder, NodeHandler::Encoded(handler), incoming);
+        let execute = |mut handler: EncodedReply| {
+            handler.reach_actor(target, header.trace());
+            actor.serve(method, decoder, NodeHandler::Encoded(handler), Incoming { header, inline: false, once: None })
+        };
         if is_one_way {
             if let Some(message) = execute(EncodedReply::new(&inner, method, ReplyTo::Nowhere(target))) {
                 await_room(&inner, &times, &actor, &message).await?;

@@ -72,7 +72,6 @@ pub(super) fn send(mut reply: NodeReply, result: EncodedResult) {
             Ok(())
         }),
         Err(CallError::Actor(Encoded { body, report: Some(report), .. })) => {
-            reply.count_failure(report.class, &|| format!("an error of type {}", report.class.name()));
             reply.answer(is_thrown, |out| {
                 out.put_bytes(report.json);
                 out.put_bytes(body);

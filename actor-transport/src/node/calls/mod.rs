@@ -8,6 +8,7 @@ pub(crate) mod callee_versions;
 pub(crate) mod encoded;
 pub(crate) mod encoded_reply;
 pub(crate) mod error_policy;
+pub(crate) mod failures;
 pub(crate) mod held_back;
 pub(crate) mod here;
 pub(crate) mod json;

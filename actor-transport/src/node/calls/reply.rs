@@ -3,19 +3,20 @@
 use std::sync::Arc;
 
 use actor_core::{
-    __intercept::Observer, ActorId, CallSide, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType, MethodInfo,
-    OnceId, OnceReply, Outcome, Postcard, ResultHandler, SystemError,
+    __intercept::Observer, __spans::note_unsent, ActorId, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType,
+    Header, OnceId, OnceReply, Outcome, Postcard, ResultHandler, SystemError,
 };
 use bytes::Bytes;
 
 use super::{
     any_value::{Encodable, Thrown},
     error_policy::opaque_text_of,
+    failures::{CallRecord, Served},
     passing::{Passed, noting_into},
 };
 use crate::{
     node::PeerLink,
-    protocol::{InboundCastKey, InboundKey, RemoteMethod, Reply},
+    protocol::{InboundCall, InboundCastKey, InboundKey, RemoteMethod, Reply},
 };
 
 /// What a peer has sent: a call that waits for a reply, or a cast that takes up room.
@@ -33,8 +34,7 @@ pub struct NodeReply {
     kind: InboundKind,
     instance: u64,
     method: Arc<RemoteMethod>,
-    /// The method as this node knows it, once it was found.
-    info: Option<&'static MethodInfo>,
+    pub(crate) call: CallRecord,
     /// Set if interceptors wait for the end of the call.
     observer: Option<Observer>,
     answered: bool,
@@ -42,16 +42,23 @@ pub struct NodeReply {
 
 impl NodeReply {
     #[inline]
-    pub(crate) fn new(link: Arc<PeerLink>, kind: InboundKind, instance: u64, method: Arc<RemoteMethod>) -> Self {
+    pub(crate) fn new(link: Arc<PeerLink>, kind: InboundKind, request: InboundCall) -> Self {
+        let call = CallRecord::of_peer(&link.inner, &request);
+        Self::of_parts(link, kind, request.instance, request.method, call)
+    }
+
+    #[inline]
+    pub(super) fn of_parts(
+        link: Arc<PeerLink>,
+        kind: InboundKind,
+        instance: u64,
+        method: Arc<RemoteMethod>,
+        call: CallRecord,
+    ) -> Self {
         if matches!(kind, InboundKind::Cast(_)) {
             link.cast_begun();
         }
-        Self { link, kind, instance, method, info: None, observer: None, answered: false }
-    }
-
-    /// Sets the method as this node knows it.
-    pub(crate) fn found(&mut self, info: &'static MethodInfo) {
-        self.info = Some(info);
+        Self { link, kind, instance, method, call, observer: None, answered: false }
     }
 
     /// Has the end of the call reported to its interceptors.
@@ -59,13 +66,9 @@ impl NodeReply {
         self.observer = Some(observer);
     }
 
-    /// Counts a call of an actor's method that has failed.
-    pub(crate) fn count_failure(&self, error_type: ErrorType, error: &dyn Fn() -> String) {
-        if let Some(info) = self.info {
-            let inner = &self.link.inner;
-            let actor = ActorId::new(inner.id, self.instance);
-            inner.statistics.failed_with(info, CallSide::Callee, &actor, error_type, error);
-        }
+    /// Counts the method's own error.
+    pub(crate) fn count_thrown(&mut self, class: ErrorType) {
+        self.call.threw(Served::of_peer(&self.link, self.instance), class);
     }
 
     /// Returns the call's key, if the call can be cancelled.
@@ -85,6 +88,14 @@ impl NodeReply {
         self.failed(error);
     }
 
+    /// Fails a call that the hooks or the interceptors may have seen.
+    #[cold]
+    pub(crate) fn refuse(mut self, header: &Header, error: SystemError) {
+        self.call.identify(self.instance, &self.method);
+        self.call.refused(Served::of_peer(&self.link, self.instance), header, &error);
+        self.failed(error);
+    }
+
     /// Redirects the result of a call that is to take effect once. The result goes to the returned `OnceReply`, which has it
     /// stored, and only then sends it to the peer.
     #[inline(never)]
@@ -93,7 +104,7 @@ impl NodeReply {
         let method = self.method.clone();
         // A second `NodeReply` takes over the peer's call. `Cast(None)` is only a placeholder until `once` exists.
         let kind = std::mem::replace(&mut self.kind, InboundKind::Cast(None));
-        let to_peer = Self { link, kind, method, observer: self.observer.take(), ..*self };
+        let to_peer = Self { link, kind, method, call: CallRecord::NONE, observer: self.observer.take(), ..*self };
         let once = OnceReply::new(id, move |result| match result {
             Ok(result) => to_peer.send_recorded(result),
             Err(error) => to_peer.fail(error),
@@ -122,9 +133,7 @@ impl NodeReply {
 
     /// Answers with the method's own error.
     pub(crate) fn threw(mut self, Thrown { encodable, error, class }: Thrown<'_>) {
-        self.count_failure(class, &|| format!("an error of type {}", class.name()));
-        // The call is counted once, even if its error cannot be sent.
-        self.info = None;
+        self.count_thrown(class);
         if self.link.inner.errors.allows_type(error.type_id()) {
             let thrown = true;
             self.answer(thrown, |body| encodable.encode(body));
@@ -159,7 +168,11 @@ impl NodeReply {
         let encoded = encoded.map_err(|error| format!("it could not be encoded: {error}").into());
         match encoded.and_then(|()| self.link.pass(references, body)) {
             Ok(()) => self.send(thrown, body),
-            Err(why) => self.failed(SystemError::BadReply { method: self.method.name.clone(), why }),
+            Err(why) => {
+                let error = SystemError::BadReply { method: self.method.name.clone(), why };
+                note_unsent(&error);
+                self.failed(error);
+            }
         }
     }
 
@@ -167,7 +180,7 @@ impl NodeReply {
     fn failed(&mut self, error: SystemError) {
         // Set this first: if the code below panics, the drop must not answer again.
         self.answered = true;
-        self.count_failure(ErrorType::of(&error), &|| error.to_string());
+        self.note_failure(&error);
         let observed = self.observer.take().map(|observer| (observer, error.clone()));
         let error = self.link.inner.without_panic_text(error);
         match &self.kind {
@@ -234,7 +247,17 @@ impl NodeReply {
         } else if is_slow_to_drop {
             self.link.send_reply_early();
         }
+        if let Some(error) = &failure {
+            note_unsent(error);
+            self.note_failure(error);
+        }
         self.report(failure.as_ref().map_or(Ok(thrown), Err));
+    }
+
+    #[cold]
+    fn note_failure(&mut self, error: &SystemError) {
+        self.call.identify(self.instance, &self.method);
+        self.call.failed(Served::of_peer(&self.link, self.instance), error);
     }
 
     /// Tells the interceptors how the call has ended. `Ok(true)` stands for the method's own error.
@@ -244,6 +267,17 @@ impl NodeReply {
         match end {
             Ok(is_thrown) => observer.replied(is_thrown),
             Err(error) => observer.failed(error),
+        }
+    }
+
+    /// Fails the call, unless its `OnceReply` has a result from elsewhere, such as the stored one of an earlier attempt.
+    #[cold]
+    fn end_unanswered(&mut self) {
+        let result = if let InboundKind::Once(once) = &self.kind { once.result() } else { None };
+        match result {
+            Some(Ok(_)) => {}
+            Some(Err(error)) => self.note_failure(&error),
+            None => self.failed(unanswered(&self.method.name)),
         }
     }
 
@@ -290,13 +324,17 @@ impl ResultHandler for NodeReply {
         self.report(Ok(is_thrown));
         self.done();
     }
+
+    fn __set_begun(&mut self, has_begun: bool) {
+        self.call.set_begun(has_begun);
+    }
 }
 
 impl Drop for NodeReply {
     /// Fails a call that was not answered, because its actor panicked or stopped.
     fn drop(&mut self) {
         if !self.answered {
-            self.failed(unanswered(&self.method.name));
+            self.end_unanswered();
         }
     }
 }

@@ -13,7 +13,7 @@ use actor_core::{
 };
 use actor_wire::{IN_PAGE, compat::Refusal, now};
 use bytes::Bytes;
-use tracing::{Span, level_filters::LevelFilter};
+use tracing::Span;
 
 use super::{
     arguments::decode_here,
@@ -149,7 +149,7 @@ impl Node {
         if let RequestLogin::Stamped(stamp) = request.login {
             link.check_login(stamp)?;
         }
-        if LevelFilter::current() >= LevelFilter::DEBUG {
+        if self.inner.settings.wants_spans() {
             self.note_address(node);
         }
         Ok(link)
@@ -396,6 +396,7 @@ pub(crate) fn count_failed_call(inner: &Inner, method: &'static MethodInfo, head
     let elapsed = now().saturating_duration_since(header.end().checked_sub(header.timeout).unwrap_or_else(now));
     inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
     inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of(error), elapsed);
+    inner.failure_log.note_unsent(method, error);
 }
 
 /// Adds the method's name to an error. The protocol does not always know it.

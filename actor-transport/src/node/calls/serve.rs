@@ -8,6 +8,7 @@ use actor_wire::{Instant, Terminated, compat::unknown_operation, now, sort_by};
 use super::{
     admission::{admit_call, admit_unknown},
     begin::{CallTarget, CalledMethod, begin},
+    failures::{CallRecord, report_dropped},
     operation::{NODE_INSTANCE, OPERATION_PREFIX},
     reply::{InboundKind, NodeReply},
     serving::{ArrivedCall, PeerRequests},
@@ -92,15 +93,17 @@ impl ReaderTurn<'_> {
             served += 1;
             match event {
                 Event::Call(key, call) if cancelled.binary_search(&key).is_ok() => {
-                    NodeReply::new(self.link.clone(), InboundKind::Call(key), call.instance, call.method)
-                        .fail(SystemError::Cancelled);
+                    NodeReply::new(self.link.clone(), InboundKind::Call(key), call).fail(SystemError::Cancelled);
                 }
                 // The peer can no longer receive the answers, and may already be calling over its next connection.
                 // Calls that are left from this one would then run after the newer ones.
-                Event::Call(..) | Event::Cast(..) if !is_newest || self.link.is_closed() => {}
+                Event::Call(_, call) | Event::Cast(_, call) if !is_newest || self.link.is_closed() => {
+                    report_dropped(self.link, call.instance, &call.method, &SystemError::Cancelled);
+                }
                 Event::Call(key, call) => self.call(InboundKind::Call(key), call, arrived, inline),
                 Event::Cast(key, call) => self.call(InboundKind::Cast(Some(key)), call, arrived, inline),
                 Event::Refused { instance, method, error } => {
+                    report_dropped(self.link, instance, &method, &error);
                     let actor = ActorId::new(self.inner.id, instance).to_string();
                     self.inner.dead_letter(&DeadLetter::new(actor, &*method.name, error));
                 }
@@ -133,9 +136,10 @@ impl ReaderTurn<'_> {
     /// its handler, and otherwise decodes the header and runs the method.
     #[inline(always)]
     fn call(&mut self, kind: InboundKind, call: InboundCall, arrived: Instant, inline: bool) {
+        let record = CallRecord::of_peer(self.inner, &call);
         let InboundCall { instance, method, remaining, ancestry, body, .. } = call;
         self.link.request_has_arrived();
-        let reply = NodeReply::new(self.link.clone(), kind, instance, method);
+        let reply = NodeReply::of_parts(self.link.clone(), kind, instance, method, record);
         if self.inner.stage() != NodeStage::Running && !self.inner.serves_while_leaving(instance, &reply, &body) {
             return reply.fail(SystemError::ShuttingDown);
         }
@@ -173,7 +177,7 @@ impl ReaderTurn<'_> {
                 Some(method) if is_intercepted => {
                     execute_intercepted(self.link, &mut self.reader, method, Err(error), call)
                 }
-                _ => call.reply.fail(error),
+                _ => call.reply.refuse(&call.header, error),
             },
         }
     }

@@ -140,7 +140,7 @@ impl PeerRequests {
             let what = "the node is out of memory for calls that wait for a decision \
                  (see `Limits::inbound_bytes_per_node_max`)"
                 .into();
-            NodeReply::new(self.link.clone(), kind, call.instance, call.method).fail(SystemError::Overloaded { what });
+            NodeReply::new(self.link.clone(), kind, call).fail(SystemError::Overloaded { what });
         }
     }
 

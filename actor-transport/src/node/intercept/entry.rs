@@ -10,7 +10,7 @@ use actor_core::{
 use tracing::{Instrument as _, Span};
 
 use super::passage::Passage;
-use crate::node::{Inner, connect::login::check_name};
+use crate::node::{Inner, calls::failures::Served, connect::login::check_name};
 
 /// A call that the interceptors have let in.
 #[derive(Debug)]
@@ -32,6 +32,14 @@ pub struct LetIn {
 /// # Errors
 /// If they reject it, or still wait at its deadline.
 pub(crate) async fn let_in(inner: &Arc<Inner>, call: InterceptedCall, header: Header) -> Result<LetIn, SystemError> {
+    let method = call.method;
+    let served = Served { inner, actor: call.target, from: None };
+    let arrived = header.clone();
+    let passed = pass(inner, call, header).await;
+    passed.inspect_err(|error| served.refuse(method, &arrived, error))
+}
+
+async fn pass(inner: &Arc<Inner>, call: InterceptedCall, header: Header) -> Result<LetIn, SystemError> {
     let mut passage = Passage::new(inner, call, header, None);
     passage.count();
     let mut rest = Rest { passage: Some(passage), is_waiting: true };

@@ -8,9 +8,11 @@ use std::{
 
 use actor_core::{
     __intercept::{InterceptedCall, Interception, Step, Waiting},
+    __spans::interceptors_span,
     BoxFuture, Header, Outcome, SystemError,
 };
 use actor_wire::now;
+use tracing::Span;
 
 use super::lines::{Earlier, LAST_GATE, LineKey, Lines, Place};
 use crate::node::Inner;
@@ -30,6 +32,8 @@ pub(super) struct Passage {
     limit: Option<BoxFuture<'static, SystemError>>,
     /// `true` if a shutdown waits for this call.
     is_counted: bool,
+    /// Keeps the interceptors of a served call in its trace.
+    span: Option<Box<Span>>,
 }
 
 /// Where a call stands among the other calls to its actor.
@@ -62,6 +66,7 @@ impl Passage {
             let earlier = if order.waits { lines_of(inner, is_served).earlier(&order.key) } else { None };
             Turn { order, earlier, gate: 1, places: Vec::new() }
         });
+        let span = if is_served { interceptors_span(&inner.settings, &header) } else { None };
         Self {
             inner: inner.clone(),
             is_served,
@@ -71,6 +76,7 @@ impl Passage {
             turn,
             limit: None,
             is_counted: false,
+            span,
         }
     }
 
@@ -78,7 +84,10 @@ impl Passage {
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Step> {
         loop {
             let has_turn = self.turn.as_ref().is_none_or(|turn| turn.earlier.is_none()) || self.advance_turn(cx);
-            match self.interception.poll(cx, has_turn) {
+            let entered = self.span.as_deref().map(Span::enter);
+            let polled = self.interception.poll(cx, has_turn);
+            drop(entered);
+            match polled {
                 Ok(step) => {
                     self.is_answered = self.is_served;
                     self.limit = None;

@@ -13,7 +13,7 @@ use std::{
 
 use actor_core::{
     __intercept::{Attempt, Step},
-    ActorId, BoxFuture, CancelToken, Header, MethodInfo, SystemError,
+    ActorId, BoxFuture, CancelToken, Header, MethodInfo, Outcome, SystemError,
 };
 use actor_wire::OnDrop;
 use bytes::Bytes;
@@ -105,7 +105,7 @@ impl ServedCall {
                 },
                 Step::Refused(error) => {
                     if let Some(waiting) = self.waiting.take() {
-                        waiting.call.reply.fail(Arc::unwrap_or_clone(error));
+                        waiting.call.reply.refuse(self.passage.header(), Arc::unwrap_or_clone(error));
                     }
                     self.passage.leave_line();
                 }
@@ -181,7 +181,7 @@ impl ServedCall {
             return;
         }
         if self.waiting.is_some() {
-            self.refuse(SystemError::Cancelled);
+            self.refuse(self.passage.header().given_up(Outcome::NotExecuted));
         } else if let Some(running) = &self.running {
             running.cancel();
         }

@@ -19,6 +19,7 @@ use crate::{
         calls::{
             admission::{UNKNOWN_METHOD, admit_subscription, renamed},
             arguments::NodeDecoder,
+            failures::Served,
             operation::{Handler, Permission, ReadHeader},
             reply::NodeReply,
         },
@@ -121,6 +122,9 @@ impl Subscriber<'_> {
         let inner = &self.link.inner;
         let mut header = self.header.clone();
         let admitted = admit_subscription(self.link, method, &mut header);
+        if let Err(refusal) = &admitted {
+            Served { inner, actor: self.id.actor_id(), from: Some(self.link) }.refuse(method, &header, refusal);
+        }
         let user = admitted.map_err(|refusal| renamed(refusal, method, &self.name_of_method()))?;
         if !inner.intercepting.is_used() {
             return Ok(user);

@@ -1,0 +1,236 @@
+//! Shows an operator the calls that fail on this node: in its counts, its spans and its log.
+//!
+//! A cell counts a call and opens its span when the method begins. A call that fails earlier gets both here.
+
+use actor_core::{
+    __macro::MethodParts, __spans::note_refusal, ActorId, CallSide, ErrorType, Header, LogLimit, MethodInfo, OneLine,
+    Outcome, SystemError, TraceParent,
+};
+use actor_wire::compat::Refusal;
+
+use super::{
+    admission::{BLANK, listed_method},
+    operation::{NODE_INSTANCE, OPERATION_PREFIX},
+};
+use crate::{
+    node::{Inner, PeerLink},
+    protocol::{InboundCall, RemoteMethod},
+};
+
+const TARGET: &str = "distributed_actor";
+
+/// Stands for all methods that this program does not have, so that a peer cannot add counters. The name is OpenTelemetry's.
+static OTHER_METHOD: MethodInfo = MethodInfo::new(MethodParts { name: "_OTHER", ..BLANK });
+
+/// What is needed to report the failure of a call that this node serves.
+pub(crate) struct CallRecord {
+    /// `None` until the method is found.
+    method: Option<&'static MethodInfo>,
+    stage: Stage,
+    /// Set only if a subscriber may want the call's span.
+    trace: Option<Box<TraceParent>>,
+}
+
+/// How far a call has come.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// It has not reached its actor.
+    Arrived,
+    /// Its actor has it. The outcome of an error shows whether the method has begun.
+    AtActor,
+    /// It was left in the mailbox, or did not get in.
+    Queued,
+    Begun,
+    /// Its failure was reported, or will be reported elsewhere.
+    Reported,
+}
+
+/// The way of a call that this node serves.
+#[derive(Clone, Copy)]
+pub(crate) struct Served<'a> {
+    pub(crate) inner: &'a Inner,
+    pub(crate) actor: ActorId,
+    /// `None` for a call of this node or of its gateways.
+    pub(crate) from: Option<&'a PeerLink>,
+}
+
+/// Limits the warnings about failed calls. Each part has its own limit, so that a stranger's calls cannot hide the others.
+#[derive(Default)]
+pub(crate) struct FailureLog {
+    refused: LogLimit,
+    failed: LogLimit,
+    unsent: LogLimit,
+}
+
+impl CallRecord {
+    /// A record that reports nothing.
+    pub(crate) const NONE: Self = Self { method: None, stage: Stage::Reported, trace: None };
+
+    /// Creates the record of a peer's request.
+    #[inline]
+    pub(crate) fn of_peer(inner: &Inner, call: &InboundCall) -> Self {
+        let trace = if inner.settings.wants_spans() { trace_of(call) } else { None };
+        Self { method: None, stage: Stage::Arrived, trace }
+    }
+
+    /// Creates the record of a call that this node passes to one of its actors.
+    pub(crate) fn at_actor(inner: &Inner, method: &'static MethodInfo, trace: Option<TraceParent>) -> Self {
+        let trace = if inner.settings.wants_spans() { trace.map(Box::new) } else { None };
+        Self { method: Some(method), stage: Stage::AtActor, trace }
+    }
+
+    /// Notes that the call is passed to its actor.
+    #[inline]
+    pub(crate) fn reach_actor(&mut self, method: &'static MethodInfo) {
+        self.method = Some(method);
+        self.stage = Stage::AtActor;
+    }
+
+    /// Counts a call that begins without a cell.
+    pub(crate) fn begin(&mut self, inner: &Inner, method: &'static MethodInfo) {
+        inner.statistics.count(method, CallSide::Callee);
+        self.method = Some(method);
+        self.stage = Stage::Begun;
+    }
+
+    /// Notes whether the method of a call that has waited has begun.
+    pub(crate) fn set_begun(&mut self, has_begun: bool) {
+        if self.stage == Stage::AtActor {
+            self.stage = if has_begun { Stage::Begun } else { Stage::Queued };
+        }
+    }
+
+    /// Finds out as which method a peer's request counts. The operations of the node are no calls, and do not count.
+    pub(crate) fn identify(&mut self, instance: u64, called: &RemoteMethod) {
+        if self.method.is_some() || self.stage == Stage::Reported {
+            return;
+        }
+        let is_for_node = instance == NODE_INSTANCE;
+        if !(is_for_node && called.name.starts_with(OPERATION_PREFIX)) {
+            self.method = Some(listed_method(&called.name, is_for_node).unwrap_or(&OTHER_METHOD));
+        }
+    }
+
+    /// Counts the method's own error. The call counts once, even if that error cannot be sent.
+    pub(crate) fn threw(&mut self, call: Served<'_>, class: ErrorType) {
+        if let Some((method, _)) = self.take() {
+            let text = || format!("an error of type {}", class.name());
+            call.inner.statistics.failed_with(method, CallSide::Callee, &call.actor, class, &text);
+        }
+    }
+
+    /// Reports that the call has failed. Later failures are ignored.
+    #[cold]
+    pub(crate) fn failed(&mut self, call: Served<'_>, error: &SystemError) {
+        let Some((method, stage)) = self.take() else { return };
+        // The call is sent again at once, with its types.
+        if Refusal::of(error) == Some(Refusal::NeedsTypes) {
+            return;
+        }
+        let has_begun = stage == Stage::Begun || (stage == Stage::AtActor && error.outcome() != Outcome::NotExecuted);
+        let class = ErrorType::of(error).with_begun(has_begun);
+        call.inner.statistics.failed_with(method, CallSide::Callee, &call.actor, class, &|| error.to_string());
+        if !has_begun {
+            note_refusal(&call.inner.settings, method, &call.actor, self.trace.as_deref().copied(), error);
+        }
+        // An overloaded actor writes lines of its own.
+        let is_logged = stage == Stage::Queued && matches!(error, SystemError::Overloaded { .. });
+        if !is_logged && needs_attention(error) {
+            call.warn(method, has_begun, error);
+        }
+    }
+
+    /// Reports that the call is refused. A hook or an interceptor may have quoted its credential, which is left out.
+    #[cold]
+    pub(crate) fn refused(&mut self, call: Served<'_>, header: &Header, error: &SystemError) {
+        let credential = header.rare.as_ref().and_then(|rare| rare.credential.as_ref());
+        let secret = credential.map_or("", |credential| credential.reveal());
+        let hide = |text: &str| text.replace(secret, "<credential>").into();
+        match error {
+            _ if secret.is_empty() || error.retry_after().is_some() => self.failed(call, error),
+            SystemError::Unauthorized { why } => self.failed(call, &SystemError::Unauthorized { why: hide(why) }),
+            SystemError::Overloaded { what } => self.failed(call, &SystemError::Overloaded { what: hide(what) }),
+            _ => self.failed(call, error),
+        }
+    }
+
+    /// Returns the method and the stage of a call that counts, and was not reported before.
+    fn take(&mut self) -> Option<(&'static MethodInfo, Stage)> {
+        let stage = std::mem::replace(&mut self.stage, Stage::Reported);
+        if stage == Stage::Reported { None } else { Some((self.method?, stage)) }
+    }
+}
+
+#[cold]
+fn trace_of(call: &InboundCall) -> Option<Box<TraceParent>> {
+    let bytes = call.ancestry.as_ref()?.trace.as_ref()?;
+    TraceParent::from_bytes(bytes).map(Box::new)
+}
+
+/// Returns `false` for the errors that calls also have while all is well, and for those whose cause has a line of its own.
+fn needs_attention(error: &SystemError) -> bool {
+    !matches!(
+        error,
+        SystemError::Cancelled
+            | SystemError::ShuttingDown
+            | SystemError::UnknownActor { .. }
+            | SystemError::ActorStopped { .. }
+            | SystemError::WrongNode { .. }
+            | SystemError::NameTaken { .. }
+            | SystemError::Storage { .. }
+    )
+}
+
+impl<'a> Served<'a> {
+    /// Describes a peer's call of the actor with this number.
+    pub(crate) fn of_peer(link: &'a PeerLink, instance: u64) -> Self {
+        Self { inner: &link.inner, actor: ActorId::new(link.inner.id, instance), from: Some(link) }
+    }
+
+    /// Reports a call that is refused on its way from a gateway, or a subscription.
+    #[cold]
+    pub(crate) fn refuse(self, method: &'static MethodInfo, header: &Header, error: &SystemError) {
+        let mut record = CallRecord::at_actor(self.inner, method, header.trace());
+        record.stage = Stage::Arrived;
+        record.refused(self, header, error);
+    }
+
+    /// Writes a warning, once a minute for each kind of error.
+    fn warn(self, method: &'static MethodInfo, has_begun: bool, error: &SystemError) {
+        let log = &self.inner.failure_log;
+        let limit = if has_begun { &log.failed } else { &log.refused };
+        let is_rate_limit = error.retry_after().is_some();
+        let Some(line) = limit.admit((ErrorType::of(error).name(), is_rate_limit)) else { return };
+        let identity = self.from.and_then(|link| link.identity.get());
+        tracing::warn!(
+            target: TARGET,
+            method = method.name(),
+            actor = %self.actor,
+            remote = identity.map(|peer| tracing::field::display(OneLine(peer.remote()))),
+            error = %OneLine(error),
+            skipped = line.skipped,
+            "a call {}",
+            if has_begun { "has failed" } else { "was refused" }
+        );
+    }
+}
+
+/// Reports a peer's request that gets no answer from a `NodeReply`.
+#[cold]
+pub(crate) fn report_dropped(link: &PeerLink, instance: u64, called: &RemoteMethod, error: &SystemError) {
+    let mut record = CallRecord { method: None, stage: Stage::Arrived, trace: None };
+    record.identify(instance, called);
+    record.failed(Served::of_peer(link, instance), error);
+}
+
+impl FailureLog {
+    /// Writes a warning if a call of this node has found no server, which therefore cannot report it.
+    pub(crate) fn note_unsent(&self, method: &'static MethodInfo, error: &SystemError) {
+        if matches!(error, SystemError::Connect { .. } | SystemError::UnknownName { .. })
+            && let Some(line) = self.unsent.admit(ErrorType::of(error).name())
+        {
+            let error = OneLine(error);
+            tracing::warn!(target: TARGET, method = method.name(), %error, skipped = line.skipped, "a call has found no server");
+        }
+    }
+}
