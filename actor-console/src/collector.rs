@@ -66,6 +66,8 @@ pub(crate) struct NodeReport {
     pub(crate) gateway: Option<GatewayReport>,
     /// `true` for a member that has died.
     pub(crate) dead: bool,
+    /// `true` for a peer that gives no report although nothing is wrong, as a client or a server with guests does.
+    pub(crate) private: bool,
 }
 
 /// The reports to request from each node. One that is `None` is skipped.
@@ -201,6 +203,7 @@ pub(crate) async fn reports(node: &Node, of: Vec<(NodeId, String)>, questions: &
                 diagnosis: None,
                 gateway: None,
                 dead: true,
+                private: false,
             });
         }
     }
@@ -218,6 +221,7 @@ async fn report(node: Node, id: NodeId, name: String, questions: Questions) -> N
         diagnosis: None,
         gateway: None,
         dead: false,
+        private: false,
     };
     let ask = async {
         // The diagnosis comes first, because it measures the round trips that the snapshot reports.
@@ -236,7 +240,12 @@ async fn report(node: Node, id: NodeId, name: String, questions: Questions) -> N
     };
     match timeout(NODE_TIME_MAX, ask).await {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => report.error = error.to_string(),
+        Ok(Err(error)) => {
+            // Peers outside the cluster also come and go, or are web pages, which cannot be asked.
+            let is_member = node.cluster().view().members().iter().any(|member| member.id() == id);
+            report.private = !is_member || matches!(error, SystemError::Unauthorized { .. });
+            report.error = error.to_string();
+        }
         Err(_) => report.error = format!("no answer within {} s", NODE_TIME_MAX.as_secs()),
     }
     report

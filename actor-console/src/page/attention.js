@@ -19,7 +19,7 @@ const PROBLEMS = {
   shutting_down: "Shutting down", refused: "A contact is refused", alone: "Not in the cluster", store_down: "The store does not work",
   shared_store: "Another cluster uses the store", unreadable_state: "A state cannot be read", member_unreachable: "A member cannot be reached",
   failing_post: "Posts keep failing", store_damaged: "The store is damaged", unclaimed_states: "No type claims some stored states",
-  unhandled_reminder: "A due reminder has no method", overloaded: "Overloaded",
+  unhandled_reminder: "A due reminder has no method", overloaded: "Overloaded", not_ready: "Not ready",
 };
 
 /** What the nodes report as their health. A problem that several of them have is listed once. */
@@ -30,6 +30,20 @@ function problems(cluster) {
     const [{ kind, message, node, blocks_readiness }] = same;
     const where = same.length > 3 ? plural(same.length, "node") : same.map((problem) => cluster.nodeName(problem.node)).join(", ");
     return { level: blocks_readiness ? "bad" : "warn", text: `${PROBLEMS[kind] ?? "A problem"} (${where})`, more: message, link: kind === "failing_post" ? "#/entities" : `#/nodes/${node}` };
+  });
+}
+
+/** The methods of which more than one call in twenty fails. Their callers' view counts only if the callees do not report it. */
+function failingMethods(cluster) {
+  const failing = cluster.methods.filter(({ failureRate, recent }) => failureRate !== null && recent.failures >= 5 && recent.failures > recent.calls / 20);
+  const isReported = (method) => failing.some((other) => other.side === "callee" && other.actor_type === method.actor_type && other.method === method.method);
+  return failing.filter((method) => method.side === "callee" || !isReported(method)).map((method) => {
+    const { calls, failures } = method.recent;
+    // The two counts of a busy node are not taken at the same instant.
+    const percent = Math.min(100, Math.round((100 * failures) / calls));
+    const what = method.method ? `${short(method.actor_type)}.${method.method}` : "unknown methods";
+    const text = `${percent}% of the calls ${method.side === "callee" ? "of" : "to"} ${what} fail`;
+    return { level: "warn", text, more: `${plural(failures, "failure")} in the last 30 s`, link: `#/methods?sort=failures&side=${method.side}` };
   });
 }
 
@@ -51,12 +65,6 @@ export function attention(cluster) {
     const more = actor.running ? `${actor.running.method} has been running for ${duration(actor.running.running_seconds)}` : actor.problem;
     found.push({ level: "warn", text: what, more, link: "#/stuck" });
   }
-  for (const method of cluster.methods) {
-    const { calls, failures } = method.recent;
-    if (method.side === "callee" && method.failureRate !== null && failures >= 5 && failures > calls / 20) {
-      const text = `${Math.round((100 * failures) / calls)}% of the calls of ${short(method.actor_type)}.${method.method} fail`;
-      found.push({ level: "warn", text, more: `${plural(failures, "failure")} in the last 30 s`, link: "#/methods?sort=failures" });
-    }
-  }
+  found.push(...failingMethods(cluster));
   return found;
 }

@@ -15,9 +15,12 @@ export class Cluster {
     this.report = report;
     this.at = report.taken_at;
     this.bounds = report.bounds;
-    this.nodes = report.nodes.map(describe);
+    const all = report.nodes.map(describe);
+    this.nodes = all.filter((node) => !node.private);
+    /** The peers that give no report, although nothing is wrong with them. */
+    this.others = all.filter((node) => node.private);
     this.up = this.nodes.filter((node) => node.snapshot);
-    this.#names = new Map(this.nodes.map((node) => [node.node, node.label]));
+    this.#names = new Map(all.map((node) => [node.node, node.label]));
 
     const sample = { at: this.at, methods: this.#merge("methods", methodKey, addMethod), flows: this.#merge("flows", flowKey, addFlow) };
     sample.nodes = new Map(this.up.map((node) => [node.node, served(node)]));
@@ -31,7 +34,7 @@ export class Cluster {
     const since = (now, before, field) => (seconds > 0 ? Math.max(0, now[field] - (before?.[field] ?? 0)) / seconds : null);
     this.methods = [...sample.methods.values()].map((method) => {
       const before = first.methods.get(methodKey(method));
-      return { ...method, recent: difference(method, before), rate: since(method, before, "calls"), failureRate: since(method, before, "failures") };
+      return { ...method, recent: difference(method, before), rate: since(method, before, "calls"), failureRate: since(method, before, "failures"), errorRate: since(method, before, "errors") };
     });
     this.flows = [...sample.flows.values()].map((flow) => ({ ...flow, rate: since(flow, first.flows.get(flowKey(flow)), "calls") }));
     for (const node of this.nodes) {
@@ -41,7 +44,7 @@ export class Cluster {
     if (previous && this.at > previous.at) {
       const total = (of, field) => [...of.methods.values()].reduce((sum, method) => sum + (method.side === "callee" ? method[field] : 0), 0);
       const per = (field) => Math.max(0, total(sample, field) - total(previous, field)) / (this.at - previous.at);
-      this.history.push({ at: this.at, calls: per("calls"), failures: per("failures") });
+      this.history.push({ at: this.at, calls: per("calls"), failures: per("failures"), errors: per("errors") });
       this.history = this.history.slice(-HISTORY);
     }
   }
@@ -75,7 +78,10 @@ function describe(report) {
   const failed = Map.groupBy(durations.filter((calls) => calls.error_type), methodKey);
   const methods = report.snapshot?.methods.map((method) => {
     const total = (own) => (failed.get(methodKey(method)) ?? []).filter((calls) => calls.is_own_error === own).flatMap((calls) => calls.latency.counts).reduce((sum, many) => sum + many, 0);
-    return { ...method, errors: total(true), failures: report.diagnosis ? total(false) : method.failures };
+    const errors = total(true);
+    const failures = report.diagnosis ? total(false) : method.failures;
+    // Nodes up to 0.1.6 do not count a refused call as a call.
+    return { ...method, calls: Math.max(method.calls, errors + failures), errors, failures };
   });
   const ready = Boolean(report.snapshot) && !problems.some((problem) => problem.blocks_readiness);
   return { ...report, ...(report.snapshot ?? {}), methods, problems, stores, ready, label: report.name || report.node.slice(0, 8) };

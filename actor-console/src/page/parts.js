@@ -24,8 +24,9 @@ export function actorLink(cluster, id, type) {
 
 export const nodeLink = (cluster, node) => h("a", { href: `#/nodes/${node}`, title: node }, cluster.nodeName(node));
 
-/** A method with its type: `Account.deposit`. */
-export const methodName = (type, method) => h("span", { class: "name", title: `${type}.${method}` }, h("span", { class: "of" }, `${short(type)}.`), method);
+/** A method with its type: `Account.deposit`. All methods that a node does not have are counted as one, which has no name. */
+export const methodName = (type, method) =>
+  method ? h("span", { class: "name", title: `${type}.${method}` }, h("span", { class: "of" }, `${short(type)}.`), method) : h("span", { class: "muted" }, "unknown methods");
 
 export const panel = (title, attributes, ...body) =>
   h("section", { ...attributes, class: `panel ${attributes?.class ?? ""}` }, title && h("header", null, h("h2", null, title), attributes?.more && h("a", { class: "more", href: attributes.more }, "Show all")), body);

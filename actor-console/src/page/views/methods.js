@@ -25,8 +25,8 @@ export function show(cluster, to) {
   const row = ({ method, calls, errors, failures, latency, p50, p99 }) =>
     h("tr", null, h("td", null, methodName(method.actor_type, method.method)), h("td", { class: "right" }, rate(method.rate)), h("td", { class: "right" }, count(calls)),
       h("td", { class: "right tight" }, duration(p50)), h("td", { class: "right tight" }, duration(p99)), h("td", null, distribution(latency, range, cluster.bounds)),
-      h("td", { class: `right ${errors ? "" : "faint"}` }, count(errors)),
-      h("td", { class: "right tight" }, failures ? h("span", { class: "bad" }, count(failures), h("span", { class: "muted" }, ` (${percent(failures / calls)})`)) : h("span", { class: "faint" }, "0")));
+      h("td", { class: "right tight" }, share(errors, calls, "")),
+      h("td", { class: "right tight" }, share(failures, calls, "bad")));
   return {
     title: "Methods",
     summary: side === "callee" ? "How long the methods themselves ran." : "Calls to other nodes, as the callers saw them: with the network and the time in queues.",
@@ -39,7 +39,11 @@ export function show(cluster, to) {
   };
 }
 
-const percent = (part) => (part < 0.01 ? "<1%" : `${Math.round(part * 100)}%`);
+/** A number of calls, and their part of all calls. */
+const share = (many, calls, kind) =>
+  many ? h("span", { class: kind }, count(many), h("span", { class: "muted" }, ` (${percent(many / calls)})`)) : h("span", { class: "faint" }, "0");
+
+const percent = (part) => (part < 0.01 ? "<1%" : `${Math.round(Math.min(1, part) * 100)}%`);
 
 /** The first and the last bucket that any row uses, so that all rows have the same scale. */
 function buckets(rows) {

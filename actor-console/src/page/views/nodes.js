@@ -2,14 +2,15 @@
 
 import { h } from "../dom.js";
 import { bytes, count, duration, plural, rate, short } from "../format.js";
-import { empty, nodeLink, panel, table } from "../parts.js";
+import { empty, leftOut, nodeLink, panel, table } from "../parts.js";
 
 /** The matrix is left out for larger clusters. */
 const MATRIX_MAX = 40;
+const OTHERS_MAX = 100;
 
 export function show(cluster, to) {
   const chosen = to.id && cluster.nodes.find((node) => node.node === to.id);
-  if (to.id) return chosen ? one(cluster, chosen) : { title: "Node", body: panel(null, null, empty("This node is gone", "It is no member of the cluster any more.")) };
+  if (to.id && !cluster.others.some((node) => node.node === to.id)) return chosen ? one(cluster, chosen) : { title: "Node", body: panel(null, null, empty("This node is gone", "It is no member of the cluster any more.")) };
   const row = (node) => h("tr", null,
     h("td", null, h("a", { href: `#/nodes/${node.node}` }, h("span", { class: `dot ${node.ready ? "good" : "bad"}` }), " ", h("span", { class: "name" }, node.label))),
     h("td", { class: "muted" }, node.snapshot ? node.addresses.join(", ") : node.error),
@@ -22,10 +23,25 @@ export function show(cluster, to) {
     summary: `${cluster.up.length} of ${plural(all, "node")} ${all === 1 ? "answers" : "answer"}`,
     body: [
       panel(null, null, table([["Node"], ["Address"], ["Up for", "right"], ["Actors", "right"], ["Calls per second", "right"], ["Connections", "right"], ["Streams", "right"], ["Dead letters", "right"]], cluster.nodes.map(row))),
+      others(cluster),
       gateways(cluster, cluster.up),
       all > 1 && all <= MATRIX_MAX && panel("Connections, with round trips in ms", null, h("div", { class: "body scroll" }, matrix(cluster))),
     ],
   };
+}
+
+/** The peers that give no report, as the console's own node sees them. */
+function others(cluster) {
+  const own = cluster.up.find((node) => node.node === cluster.report.node);
+  const connections = new Map((own?.connections ?? []).map((one) => [one.peer, one]));
+  const row = (peer) => {
+    const connection = connections.get(peer.node);
+    return h("tr", null,
+      h("td", { title: peer.error }, h("span", { class: "dot" }), " ", h("span", { class: "name" }, connection?.name || peer.label)),
+      h("td", { class: "muted" }, connection?.address || "does not listen"), h("td", { class: "right tight" }, duration(connection?.round_trip_seconds)));
+  };
+  const rows = cluster.others.slice(0, OTHERS_MAX).map(row);
+  return rows.length > 0 && panel("Other peers, which give no report", null, table([["Peer"], ["Address"], ["Round trip", "right"]], rows), leftOut(cluster.others.length, OTHERS_MAX, "peers"));
 }
 
 /** The gateways of those nodes that have one. */
