@@ -292,12 +292,12 @@ pub enum SystemError {
         /// The node's id.
         node: NodeId,
     },
-    /// The id belongs to an actor of another type. Not executed.
-    #[error("actor {actor} is not a `{expected}`")]
+    /// The id belongs to an actor of another type, or to one that lacks a method of a protocol. Not executed.
+    #[error("{}", wrong_type(.actor, .expected))]
     WrongType {
         /// The actor's id, as printed.
         actor: Box<str>,
-        /// The type that was asked for.
+        /// The type that was asked for. If a method of a protocol was called, its name and ` in ` come first.
         expected: Box<str>,
     },
     /// The text is not an address, or no transport of this node supports its scheme. Not executed.
@@ -527,6 +527,15 @@ fn unless_explained(actor: &str) -> &'static str {
     }
     ": it has ended or never existed (an actor ends if it is stopped or panics, or once the last reference to it was \
      dropped, unless `retain` or `register` keeps it)"
+}
+
+fn wrong_type(actor: &str, expected: &str) -> String {
+    match expected.split_once(" in ") {
+        Some((method, protocol)) => {
+            format!("actor {actor} has no method `{method}` of `{protocol}`: it has another version, or another type")
+        }
+        None => format!("actor {actor} is not a `{expected}`"),
+    }
 }
 
 fn bad_address(address: &str, why: &str) -> String {

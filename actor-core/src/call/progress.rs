@@ -212,18 +212,23 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         }
     }
 
-    /// Returns `WrongType` in place of a peer's `UnknownMethod`: the actor does not implement the protocol.
+    /// Returns `WrongType` with the method's name, if the actor lacks a method of a protocol. The caller cannot tell an actor
+    /// with another version of the protocol from one that does not implement it.
     #[cold]
     fn of_protocol(&self, error: S::Error) -> S::Error {
         // A remote call only encodes its arguments, while a local one moves them into its job.
         let is_remote = self.call.has_arguments();
-        if is_remote && self.info.is_of_protocol() && matches!(system_error(&error), SystemError::UnknownMethod { .. })
-        {
-            let actor = self.callee.id.to_string().into();
-            let expected = (self.method.actor)().into();
-            return SystemError::WrongType { actor, expected }.into();
+        if !is_remote || !self.info.is_of_protocol() {
+            return error;
         }
-        error
+        let actor = match system_error(&error) {
+            SystemError::UnknownMethod { .. } => self.callee.id.to_string().into(),
+            // The look-up of a service has found an actor without any method of the protocol.
+            SystemError::WrongType { actor, .. } => actor,
+            _ => return error,
+        };
+        let expected = format!("{} in {}", self.info.method(), (self.method.actor)()).into();
+        SystemError::WrongType { actor, expected }.into()
     }
 
     /// Starts the call again if it has not run because its actor has moved to this system, or away from it.
