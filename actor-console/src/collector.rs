@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use actor_core::{ActorSystem, NodeId, SystemError};
 use actor_transport::{
-    __private::overloaded_by_type,
+    __private::{overloaded_by_type, replicas_by_name},
     Node,
     snapshot::{ActorSummary, Diagnosis, EntitySnapshot, GatewayReport, Histogram, NodeSnapshot, SnapshotRequest},
 };
@@ -164,7 +164,8 @@ impl Collector {
         let snapshot = self.node.snapshot_of(self.node.id(), &request).await?;
         let diagnosis = self.node.diagnose(self.node.id(), &request.limit(0)).await?;
         let overloaded = overloaded_by_type(&self.node);
-        Ok(metrics::text(&snapshot, &diagnosis, &overloaded, self.node.gateway_counters().report()))
+        let replicas = replicas_by_name(&self.node);
+        Ok(metrics::text(&snapshot, &diagnosis, &overloaded, &replicas, self.node.gateway_counters().report()))
     }
 }
 

@@ -6,6 +6,7 @@ use std::{
 };
 
 use actor_transport::{
+    __private::ReplicaCounts,
     health::ProblemKind,
     snapshot::{
         Diagnosis, GatewayReport, Histogram, Metric,
@@ -31,6 +32,7 @@ pub(crate) fn text(
     node: &NodeSnapshot,
     diagnosis: &Diagnosis,
     overloaded: &BTreeMap<&str, u64>,
+    replicas: &BTreeMap<String, ReplicaCounts>,
     gateway: Option<GatewayReport>,
 ) -> String {
     let mut out = MetricsText::default();
@@ -77,6 +79,8 @@ pub(crate) fn text(
     }
     let is_ready = !diagnosis.problems.iter().any(|problem| problem.blocks_readiness);
     out.single(Metric::READY, &name, u8::from(is_ready));
+    out.each(Metric::REPLICAS_UP, "service", replicas.iter().map(|(name, counts)| (name, counts.up())));
+    out.each(Metric::REPLICAS_DOWN, "service", replicas.iter().map(|(name, counts)| (name, counts.down())));
 
     out.each(Metric::LOADED, "entity_type", node.entities.iter().map(|one| (&one.name, one.loaded)));
     out.head(Metric::STORE_TIME);
@@ -169,7 +173,7 @@ mod tests {
         let mut diagnosis = Diagnosis::default();
         diagnosis.durations.push(method);
 
-        let text = text(&NodeSnapshot::default(), &diagnosis, &BTreeMap::new(), None);
+        let text = text(&NodeSnapshot::default(), &diagnosis, &BTreeMap::new(), &BTreeMap::new(), None);
         let labels = r#"rpc_system_name="distributed_actor",rpc_method="bank::Vault<\"x\">/open""#;
         for line in [
             format!(r#"rpc_server_call_duration_seconds_bucket{{{labels},le="0.000001"}} 3"#),

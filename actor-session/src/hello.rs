@@ -121,6 +121,9 @@ pub mod feature {
     /// Among the users who are present at an entity, the node takes an empty name for the user of the request.
     #[doc(hidden)]
     pub const OWN_PRESENCE: u64 = 1 << 14;
+    /// The node reports whether it is ready to a peer that asks.
+    #[doc(hidden)]
+    pub const READINESS: u64 = 1 << 15;
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED
         | ENTITY_NAMES
@@ -133,7 +136,8 @@ pub mod feature {
         | RESERVE
         | PROBES
         | ENDLESS
-        | OWN_PRESENCE;
+        | OWN_PRESENCE
+        | READINESS;
 
     /// Returns the features of a node with these limits. A limit on inbound bytes that was lowered has no reserve, and a page reads no JSON.
     #[doc(hidden)]

@@ -5,6 +5,8 @@ use std::fmt;
 use actor_core::OneLine;
 use serde::{Deserialize, Serialize};
 
+pub use crate::extensions::readiness::outages::NotReady;
+
 /// Something about a node that an operator should know. It is displayed as one line.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -50,6 +52,8 @@ pub enum ProblemKind {
     UnhandledReminder,
     /// An actor or a connection has more calls than it can finish in time.
     Overloaded,
+    /// The program has called [`not_ready`](crate::Node::not_ready).
+    NotReady,
 }
 
 impl Problem {
@@ -81,6 +85,7 @@ impl ProblemKind {
         Self::MemberUnreachable,
         Self::MemberDead,
         Self::Overloaded,
+        Self::NotReady,
         Self::Other,
     ];
 
@@ -111,6 +116,7 @@ impl ProblemKind {
             Self::MemberUnreachable => ("member_unreachable", "a member cannot be reached"),
             Self::MemberDead => ("member_dead", "a member is dead"),
             Self::Overloaded => ("overloaded", "the node is overloaded"),
+            Self::NotReady => ("not_ready", "the program has reported an outage"),
             Self::Other => ("other", "the node has a problem"),
         }
     }

@@ -91,6 +91,7 @@ pub mod __private {
     pub use crate::{
         builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
         extensions::inspect::overload::overloaded_by_type,
+        extensions::services::replicas::counts::{ReplicaCounts, replicas_by_name},
         node::calls::{
             encoded::{ErrorJudge, ErrorReport},
             json::{GatewayForms, decode_base64},

@@ -36,6 +36,7 @@ mod hosts;
 mod hub_system;
 mod intercepted_entities;
 mod limits;
+mod log;
 mod logins;
 mod macro_errors;
 mod method_timeouts;

@@ -1,11 +1,6 @@
 //! No error, log line, span or snapshot shows the query or the password of a URL.
 
-use std::{
-    fmt::Debug,
-    io::{self, Write},
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{fmt::Debug, time::Duration};
 
 use async_trait::async_trait;
 use distributed_actor::{
@@ -17,40 +12,11 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,
 };
-use tracing::{Level, subscriber::DefaultGuard};
-use tracing_subscriber::fmt::format::FmtSpan;
+use tracing::Level;
 
-use crate::support::Worker;
+use crate::{log::Log, support::Worker};
 
 const SECRET: &str = "sesame";
-
-/// All log lines and spans of this thread.
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<Vec<u8>>>);
-
-impl Log {
-    fn begin() -> (Self, DefaultGuard) {
-        let log = Self::default();
-        let writer = log.clone();
-        let lines = tracing_subscriber::fmt().with_max_level(Level::TRACE).with_span_events(FmtSpan::CLOSE);
-        (log, tracing::subscriber::set_default(lines.with_writer(move || writer.clone()).finish()))
-    }
-
-    fn text(&self) -> String {
-        String::from_utf8_lossy(&self.0.lock().unwrap()).into()
-    }
-}
-
-impl Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().extend_from_slice(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
 
 /// A user's transport, which quotes the address in its errors.
 struct Quoting;
@@ -93,7 +59,7 @@ async fn assert_hidden_in_errors(url: &str) {
 
 #[tokio::test(start_paused = true)]
 async fn a_url_that_cannot_be_used_is_reported_without_its_secrets() {
-    let (log, _guard) = Log::begin();
+    let (log, _guard) = Log::begin(Level::TRACE);
     let too_long = format!("ws://127.0.0.1:1/?token={}", SECRET.repeat(50));
     for url in [
         "quoting://host:1/path?token=sesame",
@@ -119,7 +85,7 @@ async fn a_url_that_cannot_be_used_is_reported_without_its_secrets() {
 
 #[tokio::test]
 async fn a_websocket_that_is_refused_or_redirected_is_reported_without_its_token() {
-    let (log, _guard) = Log::begin();
+    let (log, _guard) = Log::begin(Level::TRACE);
     for status in ["401 Unauthorized", "302 Found\r\nlocation: /login?token=sesame", "500 Oops"] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("ws://{}/actors?token=sesame", listener.local_addr().unwrap());
@@ -140,7 +106,7 @@ async fn a_websocket_that_is_refused_or_redirected_is_reported_without_its_token
 
 #[tokio::test]
 async fn a_connection_and_its_loss_are_shown_without_the_token() {
-    let (log, _guard) = Log::begin();
+    let (log, _guard) = Log::begin(Level::TRACE);
     let server = Node::builder().transport(WebSocketTransport::new()).listen("ws://127.0.0.1:0/actors?token=sesame");
     let server = server.start().await.unwrap();
     server.register("worker", &server.spawn(Worker::default())).unwrap();

@@ -10,7 +10,7 @@ use crate::{
     Address, Limits,
     extensions::{
         cluster::state::ClusterState, foreign::table::ForeignActors, inspect::snapshot::Inspection,
-        relay::tunnels::Tunnels, services::Services, spawn::construct::Spawning,
+        readiness::Readiness, relay::tunnels::Tunnels, services::Services, spawn::construct::Spawning,
     },
     node::{
         Inner, Node,
@@ -158,7 +158,9 @@ fn extensions(cluster: ClusterState) -> Extensions {
             Arc::new(Spawning::default()),
             Arc::new(Inspection::new()),
         ];
-        return Extensions::new(vec![Arc::new(SharedActors), services.clone()], passive, vec![services]);
+        let all: Vec<Arc<dyn Extension>> =
+            vec![Arc::new(SharedActors), services.clone(), Arc::new(Readiness::default())];
+        return Extensions::new(all, passive, vec![services]);
     }
     #[cfg(feature = "entities")]
     let entities = Arc::new(crate::extensions::entities::table::Entities::default());
@@ -184,6 +186,7 @@ fn extensions(cluster: ClusterState) -> Extensions {
         Arc::new(Spawning::default()),
         Arc::new(Tunnels::default()),
         Arc::new(Inspection::new()),
+        Arc::new(Readiness::default()),
     ];
     Extensions::new(all, Vec::new(), routes)
 }

@@ -6,6 +6,7 @@ pub(crate) mod entities;
 pub(crate) mod foreign;
 pub(crate) mod gateway;
 pub(crate) mod inspect;
+pub(crate) mod readiness;
 pub(crate) mod relay;
 pub(crate) mod services;
 pub(crate) mod spawn;

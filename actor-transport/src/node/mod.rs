@@ -87,7 +87,7 @@ use crate::{Address, Limits, protocol::SessionToken, transport::Receiver};
 /// | end its own login at a server | [`log_out`](Self::log_out) |
 /// | call an entity (feature `entities`) | [`entity`](Self::entity) |
 /// | manage stored entities | [`entity_keys`](Self::entity_keys), [`export_entity`](Self::export_entity), [`import_entity`](Self::import_entity), [`delete_entity`](Self::delete_entity), [`stored_entities`](Self::stored_entities) |
-/// | check the node's health | [`health`](Self::health), [`is_ready`](Self::is_ready), [`readiness`](Self::readiness), [`diagnose`](Self::diagnose) |
+/// | check the node's health | [`health`](Self::health), [`is_ready`](Self::is_ready), [`readiness`](Self::readiness), [`not_ready`](Self::not_ready), [`diagnose`](Self::diagnose) |
 /// | see what it does | [`snapshot`](Self::snapshot), [`snapshot_of`](Self::snapshot_of), [`inspect`](Self::inspect), [`actor_count`](Self::actor_count), [`dead_letters`](Self::dead_letters), [`late_replies`](Self::late_replies) |
 /// | export metrics (feature `metrics`) | [`publish_metrics`](Self::publish_metrics) |
 /// | write a gateway to another protocol | [`registered`](Self::registered), [`referenced`](Self::referenced), [`schema`](Self::schema), [`foreign`](Self::foreign) |

@@ -29,6 +29,8 @@ impl Metric {
     pub const LATE_REPLIES: Self = Self("actor.late_replies", Counter, "Replies whose callers had given up.");
     pub const PROBLEMS: Self = Self("actor.node.problems", Gauge, "Problems of this node, by kind.");
     pub const READY: Self = Self("actor.node.ready", Gauge, "1 if the node is ready for requests.");
+    pub const REPLICAS_UP: Self = Self("actor.replicas.up", Gauge, "Replicas that this node is connected to, by name.");
+    pub const REPLICAS_DOWN: Self = Self("actor.replicas.down", Gauge, "Replicas that this node cannot use, by name.");
     pub const LOADED: Self = Self("actor.entities.loaded", Gauge, "Entities that are loaded, by type.");
     pub const STORE_TIME: Self = Self("actor.store.request.duration", Histogram, "Time of requests to the store.");
     pub const STORE_ERRORS: Self = Self("actor.store.errors", Counter, "Requests to the store that have failed.");

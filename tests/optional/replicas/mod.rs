@@ -4,7 +4,9 @@ mod attempts;
 mod avoidance;
 mod load;
 mod outages;
+mod readiness;
 mod references;
+mod reports;
 mod transports;
 mod users;
 
@@ -16,7 +18,7 @@ use std::{
     time::Duration,
 };
 
-use distributed_actor::{ActorRef, Node, NodeId, SpawnOptions, Streaming, distributed_actor};
+use distributed_actor::{ActorRef, Node, NodeBuilder, NodeId, SpawnOptions, Streaming, distributed_actor};
 use tokio::time::sleep;
 
 use crate::switch::{HOST, Switch};
@@ -104,8 +106,12 @@ impl Fleet {
     }
 
     async fn start(&self, place: usize) {
+        self.start_with(place, self.switch.builder().listen(ADDRESSES[place])).await;
+    }
+
+    async fn start_with(&self, place: usize, builder: NodeBuilder) {
         let gauges = self.gauges[place].clone();
-        let builder = self.switch.builder().listen(ADDRESSES[place]).admit(move |call| {
+        let builder = builder.admit(move |call| {
             gauges.arrived.fetch_add(1, SeqCst);
             if call.credential() == Some("wrong") { Err("no") } else { Ok(call) }
         });

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     Address,
+    extensions::readiness::reports::is_about_readiness,
     node::{
         Inner, PeerLink,
         calls::operation::Permission,
@@ -144,7 +145,7 @@ impl Extension for ClusterState {
 
     fn system_message(&self, link: &PeerLink, payload: &Bytes) {
         // The message of a peer that may not take part in the cluster is dropped, without an answer.
-        if GOSSIP.check(link).is_ok() {
+        if !is_about_readiness(payload) && GOSSIP.check(link).is_ok() {
             self.queue.message(link.peer(), payload.clone(), &link.inner.limits);
         }
     }

@@ -25,7 +25,6 @@ pub(crate) struct ClusterState {
 
 impl ClusterState {
     /// Returns `true` if the node looks for other members.
-    #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "entities alone need it"))]
     pub(crate) fn has_contacts(&self) -> bool {
         !self.contacts.is_empty() || !self.discoveries.is_empty()
     }

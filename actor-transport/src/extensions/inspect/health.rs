@@ -4,7 +4,7 @@ use actor_wire::sort_by_key;
 
 use super::overload::overload_problems;
 use crate::{
-    extensions::cluster::state::ClusterState,
+    extensions::{cluster::state::ClusterState, readiness::Readiness},
     health::{Problem, ProblemKind},
     node::{Inner, Node, NodeStage, extension::Extension, link::abandoned},
 };
@@ -29,9 +29,9 @@ impl Node {
 
     /// Returns `true` if the node should receive requests.
     ///
-    /// A node is not ready while it shuts down, while a store does not work, and until it has joined its cluster. It may
-    /// be ready alone if it has no contacts or is one of them, unless another contact refuses it. Problems of other
-    /// members never make it unready.
+    /// A node is not ready while it shuts down, while a store does not work, while the program [says so](Self::not_ready), and
+    /// until it has joined its cluster. It may be ready alone if it has no contacts or is one of them, unless another contact
+    /// refuses it. Problems of other members never make it unready.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.readiness().is_ok()
@@ -55,11 +55,32 @@ pub(super) fn problems(inner: &Inner) -> Vec<Problem> {
         let blocks_readiness = true;
         return vec![Problem::new(ProblemKind::ShuttingDown, blocks_readiness, ProblemKind::ShuttingDown.summary())];
     }
-    let mut problems = ClusterState::of(inner).problems(inner);
+    let mut problems = problems_of_readiness(inner);
     problems.extend(abandoned::problems(inner));
-    #[cfg(feature = "entities")]
-    problems.extend(crate::extensions::entities::troubles::store_problems(inner));
     problems.extend(overload_problems(inner));
     sort_by_key(&mut problems, |problem| (!problem.blocks_readiness, problem.kind));
+    problems
+}
+
+/// Returns `true` if the node is ready. Unlike `problems`, it looks at no connections and no actors.
+pub(crate) fn is_ready(inner: &Inner) -> bool {
+    inner.stage() == NodeStage::Running && !problems_of_readiness(inner).iter().any(|problem| problem.blocks_readiness)
+}
+
+/// Returns `true` if the node has a cluster or a store, which do not announce that they have made it ready or unready.
+pub(crate) fn may_change_by_itself(inner: &Inner) -> bool {
+    #[cfg(feature = "entities")]
+    if !crate::extensions::entities::table::Entities::of(inner).hosts().is_empty() {
+        return true;
+    }
+    ClusterState::of(inner).has_contacts()
+}
+
+/// Returns the problems of the parts that can keep a running node from being ready.
+fn problems_of_readiness(inner: &Inner) -> Vec<Problem> {
+    let mut problems = ClusterState::of(inner).problems(inner);
+    #[cfg(feature = "entities")]
+    problems.extend(crate::extensions::entities::troubles::store_problems(inner));
+    problems.extend(Readiness::of(inner).outages.problems());
     problems
 }

@@ -20,6 +20,7 @@ use super::{
 #[cfg(feature = "entities")]
 use crate::extensions::entities::table::Entities;
 use crate::{
+    extensions::services::replicas::counts::count_replicas,
     health::ProblemKind,
     node::{Inner, Node, extension::Extension},
     snapshot::{Metric, MetricKind},
@@ -40,6 +41,7 @@ impl Node {
     /// | `actor.late_replies` | | a counter |
     /// | `actor.node.problems` | `kind` | a gauge: see [`health`](Self::health) |
     /// | `actor.node.ready` | | a gauge, 1 or 0 |
+    /// | `actor.replicas.up`, `actor.replicas.down` | `service`, which is the registered name | gauges: the servers that this node calls through [`replicas`](Self::replicas) |
     /// | `actor.entities.loaded` | `entity.type` | a gauge |
     /// | `actor.store.request.duration` | `entity.type` | a histogram, in seconds |
     /// | `actor.store.errors` | `entity.type` | a counter |
@@ -63,6 +65,8 @@ fn describe() {
         Metric::LATE_REPLIES,
         Metric::PROBLEMS,
         Metric::READY,
+        Metric::REPLICAS_UP,
+        Metric::REPLICAS_DOWN,
     ];
     let gateway = [Metric::SOCKETS, Metric::SUBSCRIBERS, Metric::REFUSALS];
     let entities = [Metric::LOADED, Metric::STORE_TIME, Metric::STORE_ERRORS];
@@ -80,6 +84,7 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
     let mut published = HashMap::<_, [u64; LATENCY_BUCKETS]>::new();
     // An exporter keeps the last value of a gauge, so these types have to fall to zero.
     let mut once_overloaded = BTreeSet::new();
+    let mut former_replicas = Vec::new();
     loop {
         for totals in inner.statistics.methods() {
             let (_, name) = names(totals.side);
@@ -124,10 +129,25 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
             let count = overloaded.get(actor_type).copied().unwrap_or(0);
             gauge!(Metric::OVERLOADED.0, "actor.type" => *actor_type).set(count as f64);
         }
+        former_replicas = publish_replicas(&inner, former_replicas);
         counter!(Metric::DEAD_LETTERS.0).absolute(inner.dead_letter_count());
         counter!(Metric::LATE_REPLIES.0).absolute(inner.statistics.late_replies());
         runtime::sleep(period).await;
     }
+}
+
+/// Sets the gauges of the replicas, and returns their names. Those of the `former` names without references fall to zero.
+fn publish_replicas(inner: &Inner, former: Vec<String>) -> Vec<String> {
+    let mut replicas = count_replicas(inner);
+    let names = replicas.keys().cloned().collect();
+    for name in former {
+        replicas.entry(name).or_default();
+    }
+    for (name, counts) in replicas {
+        gauge!(Metric::REPLICAS_UP.0, "service" => name.clone()).set(counts.up() as f64);
+        gauge!(Metric::REPLICAS_DOWN.0, "service" => name).set(counts.down() as f64);
+    }
+    names
 }
 
 /// Returns the metrics for durations and failures.

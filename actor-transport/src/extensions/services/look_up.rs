@@ -15,8 +15,9 @@ use actor_wire::{IN_PAGE, Instant, compat::is_unknown_operation, now};
 use super::{
     causes::not_reached,
     offer::{self, LOOK_UP_SERVICE},
-    role::Role,
+    role::{Role, RoleKind},
 };
+use crate::extensions::readiness::reports::ServerReadiness;
 use crate::node::{
     Node, PeerLink,
     actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type},
@@ -42,6 +43,8 @@ pub(super) struct Answer {
     /// How long the answer has taken.
     pub(super) round_trip: Duration,
     promise: Promise,
+    /// `None` for a service, which stays with a server that is not ready.
+    readiness: Option<Arc<ServerReadiness>>,
 }
 
 /// What a server has promised with its answer.
@@ -73,6 +76,15 @@ impl Answer {
             Some(link) => !link.is_closed(),
             None => role.inner.kept.id(&role.name) == Some(self.to.actor),
         }
+    }
+
+    pub(super) fn is_ready(&self) -> bool {
+        self.readiness.as_ref().is_none_or(|readiness| readiness.is_ready())
+    }
+
+    /// Returns `true` if the server has ended the connection with a goodbye.
+    pub(super) fn has_left(&self) -> bool {
+        self.link.as_ref().is_some_and(|link| link.has_peer_ended())
     }
 
     /// Returns for how long the promise covers a request of this kind, or `None` if it never did.
@@ -116,6 +128,10 @@ impl Role {
         let asked_at = now();
         let methods = hashes_of(expected.map_or(&[], |expected| expected.methods));
         let node = link.and_then(|link| link.own_handle()).unwrap_or_else(|| Node::without_guard(inner.clone()));
+        let readiness = match RoleKind::of(&self.id) {
+            Some(RoleKind::Replicas) => Some(ServerReadiness::ask(inner, link)),
+            _ => None,
+        };
         let found = match link {
             Some(link) => {
                 node.remember_link(link);
@@ -127,7 +143,7 @@ impl Role {
             found.map_err(|error| naming_type(error, expected.map_or("", |expected| expected.name)))?;
         let to = Destination { actor, node: Arc::new(node) };
         let round_trip = now().saturating_duration_since(asked_at);
-        Ok(Answer { to, link: link.cloned(), asked_at, round_trip, promise })
+        Ok(Answer { to, link: link.cloned(), asked_at, round_trip, promise, readiness })
     }
 
     /// Handles a look-up at an endpoint that has failed: decides whether to dial there again, and returns the error for

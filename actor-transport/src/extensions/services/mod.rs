@@ -5,7 +5,7 @@ mod by_name;
 mod causes;
 mod look_up;
 mod offer;
-mod replicas;
+pub(crate) mod replicas;
 mod role;
 mod search;
 
@@ -18,7 +18,7 @@ use actor_wire::runtime::sleep;
 
 use self::{
     look_up::send_to_holder,
-    replicas::Replicas,
+    replicas::{Replicas, Warnings},
     role::{Role, RoleKind},
     search::Service,
 };
@@ -52,6 +52,7 @@ const NOT_ONE_ACTOR: &str =
 pub(crate) struct Services {
     services: WeakTable<ActorId, Service>,
     replicas: WeakTable<ActorId, Replicas>,
+    warnings: Warnings,
 }
 
 /// What the references with one id share.

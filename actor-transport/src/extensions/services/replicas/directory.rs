@@ -5,7 +5,12 @@ use std::{mem, time::Duration};
 use actor_core::{ActorId, NodeId, Pauses, SystemError};
 use actor_wire::{later, now};
 
-use super::schedule::Schedule;
+use super::{
+    counts::ReplicaCounts,
+    outage::{Outage, Report},
+    probes::Miss,
+    schedule::Schedule,
+};
 use crate::{
     Address,
     extensions::services::{
@@ -49,6 +54,7 @@ struct Entry {
     actor: Option<ActorId>,
     schedule: Schedule,
     intervals: Pauses,
+    outage: Outage,
 }
 
 enum EntryState {
@@ -72,13 +78,8 @@ pub(super) struct Wanted<'a> {
     pub(super) tried: &'a [NodeId],
     /// `true` if the request has time to wait for a gathering.
     pub(super) is_patient: bool,
-}
-
-/// A change at an endpoint that has had the name before.
-pub(super) enum Transition {
-    /// It has failed, with an error of this variant.
-    Down(&'static str),
-    Back,
+    /// `true` if its latest server was overloaded.
+    pub(super) was_overloaded: bool,
 }
 
 impl Directory {
@@ -103,6 +104,31 @@ impl Directory {
         !wanted.tried.contains(&answer.to.actor.node()) && answer.holds(role) && covers(answer, wanted.kind)
     }
 
+    pub(super) fn is_ready(&self, index: usize) -> bool {
+        self.answer(index).is_some_and(Answer::is_ready)
+    }
+
+    /// Returns `true` if a request must not go to a server that is not ready, because there is one that is.
+    pub(super) fn needs_ready(&self, role: &Role, wanted: &Wanted<'_>) -> bool {
+        // An overload has not run the call, so it is a better result than the error of a server that is not ready.
+        let counts = |answer: &Answer| wanted.was_overloaded || !wanted.tried.contains(&answer.to.actor.node());
+        self.entries
+            .iter()
+            .filter_map(Entry::answer)
+            .any(|answer| answer.is_ready() && answer.holds(role) && counts(answer))
+    }
+
+    /// Adds the servers that are up and down. A reference that is not in use cannot know whether a restart has ended.
+    pub(super) fn count(&self, role: &Role, is_in_use: bool, counts: &mut ReplicaCounts) {
+        for entry in &self.entries {
+            if entry.answer().is_some_and(|answer| answer.holds(role)) {
+                counts.up.extend(entry.server());
+            } else if entry.error().is_some() && !self.is_spare(entry) && (is_in_use || !entry.outage.was_planned()) {
+                counts.down.insert(entry.endpoint.clone());
+            }
+        }
+    }
+
     pub(super) fn answer(&self, index: usize) -> Option<&Answer> {
         self.entries[index].answer()
     }
@@ -117,7 +143,7 @@ impl Directory {
         self.entries.iter().filter_map(|entry| entry.actor).collect()
     }
 
-    /// Begins the probes that are due, and retransition the answers that would soon be too old for requests of this kind.
+    /// Begins the probes that are due, and renews the answers that would soon be too old for requests of this kind.
     pub(super) fn review(&mut self, role: &Role, renewed_for: Option<RequestKind>) {
         self.forget_broken(role);
         for host in self.hosts.iter_mut().filter(|host| host.schedule.is_due()) {
@@ -155,7 +181,11 @@ impl Directory {
     pub(super) fn probe_for(&mut self, role: &Role, wanted: &Wanted<'_>, since: u64) -> bool {
         self.forget_broken(role);
         // There is a server for the request. It only has to wait for a gathering, or for a new answer of that server.
-        if self.servers().any(|(server, _)| !wanted.tried.contains(&server)) {
+        let needs_ready = self.needs_ready(role, wanted);
+        if self
+            .servers()
+            .any(|(server, index)| !wanted.tried.contains(&server) && (self.is_ready(index) || !needs_ready))
+        {
             self.renew_for(wanted.kind);
             return true;
         }
@@ -200,10 +230,16 @@ impl Directory {
         } else {
             host.schedule.end(self.probes_ended, RESOLVE_INTERVAL);
         }
+        let has_had_server =
+            self.entries.iter().any(|entry| entry.endpoint.address == *address && entry.actor.is_some());
         self.entries.retain(|entry| entry.endpoint.address != *address || endpoints.contains(&entry.endpoint));
         for endpoint in endpoints {
             if self.entries.iter().all(|entry| entry.endpoint != endpoint) {
                 let mut entry = Entry::new(endpoint);
+                // In a rollout, a name server may list a server before it listens.
+                if has_had_server {
+                    entry.outage.plan();
+                }
                 entry.probe(&mut self.begun);
                 self.entries.push(entry);
             }
@@ -212,13 +248,17 @@ impl Directory {
     }
 
     /// Records what the server at an endpoint has answered.
-    pub(super) fn asked(&mut self, endpoint: &Endpoint, result: Result<Answer, SystemError>) -> Option<Transition> {
-        let entry = self.entries.iter_mut().find(|entry| entry.endpoint == *endpoint)?;
-        let transition = match (entry.error(), &result) {
-            _ if entry.actor.is_none() => None,
-            (None, Err(error)) => Some(Transition::Down(error.variant_name())),
-            (Some(_), Ok(_)) => Some(Transition::Back),
-            _ => None,
+    pub(super) fn asked(&mut self, endpoint: &Endpoint, result: Result<Answer, Miss>) -> Option<Report> {
+        let index = self.entries.iter().position(|entry| entry.endpoint == *endpoint)?;
+        let is_spare = result.is_err() && self.is_spare(&self.entries[index]);
+        let entry = &mut self.entries[index];
+        if result.as_ref().is_err_and(|miss| miss.is_planned) {
+            entry.outage.plan();
+        }
+        let report = match &result {
+            Ok(_) => entry.outage.end(),
+            Err(_) if is_spare => None,
+            Err(miss) => entry.outage.fail(&miss.error),
         };
         let former = entry.server();
         self.probes_ended += 1;
@@ -229,7 +269,7 @@ impl Directory {
                 entry.actor = Some(answer.to.actor);
                 entry.state = EntryState::Found(answer);
             }
-            Err(error) => {
+            Err(Miss { error, .. }) => {
                 let interval = entry.intervals.take();
                 if matches!(error, SystemError::Connect { .. }) {
                     entry.schedule.fail(self.probes_ended, interval);
@@ -242,16 +282,26 @@ impl Directory {
         if entry.server() != former {
             self.has_changed = true;
         }
-        transition
+        report
     }
 
     /// Drops each answer for which `is_outdated` returns `true`. Those servers are asked again.
     pub(super) fn forget(&mut self, is_outdated: &dyn Fn(&Answer) -> bool) {
         for entry in &mut self.entries {
             if entry.answer().is_some_and(is_outdated) {
+                if entry.answer().is_some_and(Answer::has_left) {
+                    entry.outage.plan();
+                }
                 entry.state = EntryState::Unknown;
                 self.has_changed = true;
             }
+        }
+    }
+
+    /// Notes that a server shuts down.
+    pub(super) fn note_leaving(&mut self, server: NodeId) {
+        for entry in self.entries.iter_mut().filter(|entry| entry.server() == Some(server)) {
+            entry.outage.plan();
         }
     }
 
@@ -304,6 +354,22 @@ impl Directory {
         mem::take(&mut self.has_changed)
     }
 
+    /// Returns `true` for an IP address of a family that the servers of its host may not use. `localhost` usually has one.
+    fn is_spare(&self, entry: &Entry) -> bool {
+        let Some(socket) = entry.endpoint.socket else { return false };
+        let mut may_use_other_family = false;
+        for other in self.entries.iter().filter(|other| other.endpoint.address == entry.endpoint.address) {
+            let is_of_family = other.endpoint.socket.is_some_and(|other| other.is_ipv4() == socket.is_ipv4());
+            if is_of_family && other.actor.is_some() {
+                return false;
+            }
+            if !is_of_family && (other.actor.is_some() || other.error().is_none()) {
+                may_use_other_family = true;
+            }
+        }
+        may_use_other_family
+    }
+
     /// Drops the answers whose connections have ended, and that of this node if its actor has lost the name.
     fn forget_broken(&mut self, role: &Role) {
         self.forget(&|answer| !answer.holds(role));
@@ -328,6 +394,7 @@ impl Entry {
             actor: None,
             schedule: Schedule::new(),
             intervals: FAILURE_INTERVALS,
+            outage: Outage::default(),
         }
     }
 

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, BoxFuture, NodeId, OneLine, SystemError};
+use actor_core::{ActorId, BoxFuture, NodeId, SystemError};
 use actor_wire::{
     OnDrop, lock,
     runtime::{sleep, timeout},
@@ -16,18 +16,21 @@ use actor_wire::{
 use tokio::sync::Notify;
 
 use super::{
-    directory::{Probe, Transition, Wanted},
+    directory::{Probe, Wanted},
     fleet::{Fleet, Gathering, Job},
-    probes::{self, Demand},
+    probes::{self, Demand, Miss},
     record::Verdict,
 };
 use crate::{
     extensions::services::{
+        Services,
         look_up::{Answer, Pace},
         role::Role,
     },
     node::{
+        NodeStage,
         connect::known_addresses::Endpoint,
+        extension::Extension,
         forwarder::{Destination, RENEWAL_TIME, RequestKind, may_wait},
         own_logins::{Stamp, login_ended},
     },
@@ -137,8 +140,13 @@ impl Replicas {
     }
 
     /// Gives up an actor that has ended or lost the name, or whose node shuts down.
-    pub(super) fn give_up(self: &Arc<Self>, actor: ActorId) {
-        self.change(|fleet| fleet.directory.forget(&|answer| answer.to.actor == actor));
+    pub(super) fn give_up(self: &Arc<Self>, actor: ActorId, error: &SystemError) {
+        self.change(|fleet| {
+            if *error == SystemError::ShuttingDown {
+                fleet.directory.note_leaving(actor.node());
+            }
+            fleet.directory.forget(&|answer| answer.to.actor == actor);
+        });
     }
 
     /// Waits until a server is no longer among those that have the name.
@@ -200,8 +208,13 @@ impl Replicas {
             }
             Probe::Ask(endpoint, former, pace) => {
                 let answer = self.ask(&endpoint, former, pace).await;
-                if let Some(transition) = self.change(|fleet| fleet.directory.asked(&endpoint, answer)) {
-                    self.log(&endpoint, &transition);
+                let report = self.change(|fleet| fleet.directory.asked(&endpoint, answer));
+                let Role { inner, name, .. } = &self.role;
+                // The probes of a node that shuts down fail, whatever their servers do.
+                if let Some(report) = report
+                    && inner.stage() == NodeStage::Running
+                {
+                    Services::of(inner).warnings.log(name, &endpoint, &report);
                 }
             }
         }
@@ -209,13 +222,13 @@ impl Replicas {
     }
 
     /// Asks the server at an endpoint, unless the program has logged out there since its latest request.
-    async fn ask(&self, endpoint: &Endpoint, mut former: Option<Answer>, pace: Pace) -> Result<Answer, SystemError> {
+    async fn ask(&self, endpoint: &Endpoint, mut former: Option<Answer>, pace: Pace) -> Result<Answer, Miss> {
         let inner = &self.role.inner;
         loop {
             let stamp = self.fleet().latest_stamp;
             let has_logged_out = || inner.has_logged_out(&endpoint.address, stamp);
             if has_logged_out() {
-                return Err(login_ended());
+                return Err(Miss { error: login_ended(), is_planned: true });
             }
             let asking = probes::ask(&self.role, endpoint, former.take(), self.demand(pace));
             if let Some(answer) = inner.own_logins.unless(&has_logged_out, asking).await {
@@ -234,19 +247,6 @@ impl Replicas {
     fn demand(&self, pace: Pace) -> Demand {
         let fleet = self.fleet();
         Demand { is_urgent: fleet.waiting > 0 || matches!(pace, Pace::AtOnce), sends_messages: fleet.sends_messages }
-    }
-
-    /// Logs that a server is down or back. No call may show that, as long as others are left.
-    fn log(&self, endpoint: &Endpoint, transition: &Transition) {
-        let name = OneLine(&self.role.name);
-        let (host, port) = endpoint.address.shown_server();
-        let host = OneLine(host);
-        let ip = endpoint.socket.map(|socket| tracing::field::display(socket.ip()));
-        let state = match transition {
-            Transition::Down(why) => format!("down ({why})"),
-            Transition::Back => "back".into(),
-        };
-        tracing::info!(target: "distributed_actor", %host, port, ip, "a replica of `{name}` is {state}");
     }
 }
 

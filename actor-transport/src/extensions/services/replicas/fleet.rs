@@ -33,6 +33,7 @@ pub(super) struct Fleet {
     pub(super) budget: RetryBudget,
     /// When the upkeep has last seen a request. `None` while there is no upkeep.
     used_at: Option<Instant>,
+    pub(super) has_been_used: bool,
     /// The kind of the requests since the upkeep has last run. `Call` only if there were no others.
     recent: Option<RequestKind>,
     /// The stamp of the newest request. After a logout, only a newer one has the servers dialed.
@@ -74,6 +75,7 @@ impl Fleet {
             balancer: Balancer::new(seed),
             budget: RetryBudget::new(),
             used_at: None,
+            has_been_used: false,
             recent: None,
             latest_stamp: 0,
             gatherings: Vec::new(),
@@ -89,6 +91,7 @@ impl Fleet {
     pub(super) fn begin_request(&mut self, role: &Role, kind: RequestKind) {
         if self.used_at.is_none() {
             self.used_at = Some(now());
+            self.has_been_used = true;
             self.jobs.push(Job::Upkeep);
             self.review(role, None);
             self.gather(Gathering::Servers);
@@ -124,7 +127,12 @@ impl Fleet {
         if wanted.is_patient && self.gatherings.iter().any(holds_up) {
             return None;
         }
-        let entry = self.balancer.choose(wanted.kind, &|entry| self.directory.fits(entry, role, wanted))?;
+        let fits = |entry| self.directory.fits(entry, role, wanted);
+        let entry = match self.balancer.choose(wanted.kind, &|entry| fits(entry) && self.directory.is_ready(entry)) {
+            Some(entry) => entry,
+            None if self.directory.needs_ready(role, wanted) => return None,
+            None => self.balancer.choose(wanted.kind, &fits)?,
+        };
         Some(self.directory.answer(entry)?.to.clone())
     }
 
@@ -142,6 +150,10 @@ impl Fleet {
         }
         self.review(role, recent);
         true
+    }
+
+    pub(super) fn is_in_use(&self) -> bool {
+        self.used_at.is_some()
     }
 
     pub(super) fn end_gathering(&mut self, ended: Gathering) {

@@ -11,18 +11,21 @@
 //! | `balancer.rs` | chooses a server |
 //! | `record.rs` | says whether one server is avoided |
 //! | `budget.rs` | limits the retries after `Overloaded` |
+//! | `outage.rs`, `counts.rs` | report the servers that are down, in the log and in the metrics |
 //!
 //! Requests have no order, so they need no forwarder: each caller sends its own. To a server, replicas are clients of a
 //! service. So its promise to accept one-way messages during a shutdown covers them (`forwarder/promise.rs`).
 
 mod balancer;
 mod budget;
+pub(crate) mod counts;
 mod directory;
 mod driver;
 mod fleet;
+mod outage;
 mod probes;
 mod record;
 mod request;
 mod schedule;
 
-pub(super) use self::{driver::Replicas, request::send};
+pub(super) use self::{driver::Replicas, outage::Warnings, request::send};

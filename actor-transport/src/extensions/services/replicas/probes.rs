@@ -26,6 +26,13 @@ pub(super) struct Demand {
     pub(super) sends_messages: bool,
 }
 
+/// Why a probe has found no server.
+pub(super) struct Miss {
+    pub(super) error: SystemError,
+    /// `true` if a server there has shut down, or if the program has logged out.
+    pub(super) is_planned: bool,
+}
+
 /// Returns an endpoint for each IP address of a host name. Returns none if the transport fails, hangs or panics.
 pub(super) async fn resolve(inner: &Arc<Inner>, address: Address) -> Vec<Endpoint> {
     let node = inner.clone();
@@ -42,15 +49,16 @@ pub(super) async fn ask(
     endpoint: &Endpoint,
     mut former: Option<Answer>,
     demand: Demand,
-) -> Result<Answer, SystemError> {
+) -> Result<Answer, Miss> {
     // If the program wants long pauses between dials, requests do not shorten them.
     let pace = if demand.is_urgent && !backoff::is_raised(&role.inner.limits) { Pace::AtOnce } else { Pace::Shared };
     let mut is_first = true;
+    let mut is_planned = false;
     loop {
         let link = match &former {
             // Behind a load balancer, a dial could lead away from a healthy server.
             Some(former) => former.link.clone(),
-            None => role.link_at(endpoint, pace).await?,
+            None => role.link_at(endpoint, pace).await.map_err(|error| Miss { error, is_planned })?,
         };
         let error = match role.ask(link.as_ref(), demand.sends_messages).await {
             Ok(answer) => return Ok(answer),
@@ -63,11 +71,14 @@ pub(super) async fn ask(
             sleep(BUSY_PAUSE).await;
             return Ok(former);
         }
+        if error == SystemError::ShuttingDown || link.as_ref().is_some_and(|link| link.has_peer_ended()) {
+            is_planned = true;
+        }
         // A successor may listen there already.
         let has_left = error == SystemError::ShuttingDown || link.as_ref().is_some_and(|link| link.is_closed());
         let error = role.missed(endpoint, link.as_ref(), error, &|| demand.is_urgent);
         if !has_left || !is_first {
-            return Err(error);
+            return Err(Miss { error, is_planned });
         }
         is_first = false;
     }

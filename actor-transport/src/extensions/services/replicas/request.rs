@@ -128,7 +128,12 @@ impl<'a> Attempts<'a> {
     }
 
     fn wanted(&self) -> Wanted<'_> {
-        Wanted { kind: self.kind, tried: &self.tried, is_patient: self.tried.is_empty() }
+        Wanted {
+            kind: self.kind,
+            tried: &self.tried,
+            is_patient: self.tried.is_empty(),
+            was_overloaded: self.was_overloaded,
+        }
     }
 
     /// Waits while a server may still be found, at most until the deadline.
@@ -259,7 +264,7 @@ impl<'a> Attempts<'a> {
             error,
             SystemError::UnknownActor { .. } | SystemError::ActorStopped { .. } | SystemError::ShuttingDown
         ) {
-            self.replicas.give_up(actor);
+            self.replicas.give_up(actor, &error);
         }
         if may_have_run {
             self.runs += 1;
@@ -273,6 +278,8 @@ impl<'a> Attempts<'a> {
         }
         let error = match self.error.take() {
             Some(earlier) if earlier.outcome() != Outcome::NotExecuted && !may_have_run => earlier,
+            // During an upgrade, the error of a server that has the method says more.
+            Some(earlier) if matches!(error, SystemError::UnknownMethod { .. }) => earlier,
             _ => error,
         };
         if !is_repeated {
