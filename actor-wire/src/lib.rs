@@ -26,6 +26,7 @@ mod rival_impls;
 #[doc(hidden)]
 pub mod runtime;
 mod sort;
+mod state_log;
 
 // Ids and errors.
 mod concealed;
@@ -90,4 +91,5 @@ pub use self::{
     reply::{NotResult, Probe},
     runtime::{IN_PAGE, Instant, now},
     sort::{sort_by, sort_by_key},
+    state_log::{StateLog, StateWarning},
 };

@@ -11,11 +11,10 @@ mod table;
 mod thread;
 
 use std::{
-    any::Any,
     collections::{BTreeMap, BTreeSet},
     fmt,
     sync::{
-        Arc, Mutex, OnceLock, Weak,
+        Mutex, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -38,7 +37,7 @@ use self::{
     table::{CounterTable, MethodCounters},
     thread::THREADS_MAX,
 };
-use crate::{ExitReason, MethodInfo, NodeId, SystemError};
+use crate::{ExitReason, MethodInfo, NodeId, SystemError, cell::overload::Overloads};
 use actor_wire::{IN_PAGE, Instant, lock, now, try_lock};
 
 /// How long errors of methods are recorded after a tool has asked for them.
@@ -64,8 +63,7 @@ pub struct Statistics {
     recording: AtomicU64,
     recordings: AtomicU64,
     supervisors: Supervisors,
-    /// The cells of the actors that are overloaded, or have been.
-    once_overloaded: Mutex<Vec<Weak<dyn Any + Send + Sync>>>,
+    pub(crate) overloads: Overloads,
     /// Replies whose callers had given up.
     late_replies: AtomicU64,
     /// The hashes of the methods that were cut short without having chosen that.
@@ -365,15 +363,6 @@ impl Statistics {
         &self.supervisors
     }
 
-    pub(crate) fn note_overloaded(&self, cell: Weak<dyn Any + Send + Sync>) {
-        crate::push_and_tidy(&mut lock(&self.once_overloaded), cell, |known| known.strong_count() > 0);
-    }
-
-    /// Returns the cells of the living actors that are overloaded, or have been.
-    pub(crate) fn once_overloaded(&self) -> Vec<Arc<dyn Any + Send + Sync>> {
-        lock(&self.once_overloaded).iter().filter_map(Weak::upgrade).collect()
-    }
-
     /// Returns the table of this thread, or else the shared one.
     fn table(&self) -> &CounterTable {
         self.make_own_table().unwrap_or_else(|| self.shared())
@@ -432,7 +421,7 @@ impl Default for Statistics {
             recording: AtomicU64::new(0),
             recordings: AtomicU64::new(0),
             supervisors: Supervisors::default(),
-            once_overloaded: Mutex::default(),
+            overloads: Overloads::default(),
             late_replies: AtomicU64::new(0),
             cut_methods: Mutex::default(),
             begun: now(),

@@ -12,7 +12,7 @@ use std::{
 };
 
 use actor_core::{
-    __intercept::Interceptors, ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, NodeId,
+    __intercept::Interceptors, ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, LogLimit, NodeId,
     OnceNumbers, Permit, Settings, Statistics, SystemError, catch_panic,
 };
 use actor_wire::OnDrop;
@@ -95,6 +95,7 @@ impl Inner {
             failure_log: FailureLog::default(),
             deliveries: Arc::default(),
             dead_letters: AtomicU64::new(0),
+            abandoned_lines: LogLimit::default(),
             on_dead_letter,
             extensions,
             standalone: OnceLock::new(),

@@ -36,7 +36,7 @@ use std::{
     },
 };
 
-use actor_core::{CallScope, DeadLetter, DecodeContext, NodeId, OnceNumbers, Settings, Statistics};
+use actor_core::{CallScope, DeadLetter, DecodeContext, LogLimit, NodeId, OnceNumbers, Settings, Statistics};
 use actor_wire::runtime::AbortHandle;
 use tokio::sync::Notify;
 
@@ -169,6 +169,8 @@ pub(crate) struct Inner {
     /// Each task that delivers or reports a message has a clone.
     deliveries: Arc<()>,
     dead_letters: AtomicU64,
+    /// Limits the warnings of `link/abandoned.rs`.
+    abandoned_lines: LogLimit,
     on_dead_letter: Option<OnDeadLetter>,
     pub(crate) extensions: Extensions,
     /// Set if the node runs standalone actors.

@@ -2,6 +2,7 @@
 
 mod concurrency;
 mod goodput;
+mod log;
 mod options;
 mod reports;
 mod rule;

@@ -4,6 +4,7 @@
 //! Such a call is refused by a timer, so that its caller has time for another server. It is checked again when it is about to
 //! begin, because a method that blocks may hold up that timer. An actor that keeps up has none of this state.
 
+mod report;
 mod rule;
 
 use std::{
@@ -13,10 +14,15 @@ use std::{
 
 use actor_wire::{Instant, later, lock, now, runtime::workers};
 
-use self::rule::{Arrival, Episode};
+pub(crate) use self::report::Overloads;
+pub use self::report::{OverloadedActor, overloaded_actors};
+use self::{
+    report::{Report, report},
+    rule::{Arrival, Cause, Episode},
+};
 use super::{ActorCell, Envelope};
 use crate::{
-    ActorSystem, CancelToken, Statistics, SystemError,
+    ActorSystem, CancelToken, SystemError,
     call::{cancel::CancelOnDrop, header::Header, parts::CallParts},
     scheduler::next_task::free_next_task,
 };
@@ -32,33 +38,14 @@ pub(crate) struct Overload {
     tidy_length: usize,
     /// The task that checks the first of `due`, and its time.
     timer: Option<(Instant, CancelOnDrop)>,
-    /// `true` once the system's statistics know the actor.
-    is_listed: bool,
+    report: Report,
 }
 
-/// An actor that is overloaded, for tools.
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct OverloadedActor<Id> {
-    pub id: Id,
-    pub type_name: &'static str,
-    /// Set for an entity.
-    pub key: Option<Arc<str>>,
-}
-
-/// Returns the actors of a system that are overloaded now.
-#[doc(hidden)]
-pub fn overloaded_actors<S: ActorSystem>(statistics: &Statistics) -> Vec<OverloadedActor<S::ActorId>> {
-    let mut actors = Vec::new();
-    for listed in statistics.once_overloaded() {
-        let Ok(cell) = listed.downcast::<ActorCell<S>>() else { continue };
-        let is_overloaded = cell.overload_at(now()).episode.is_some();
-        if is_overloaded {
-            let key = cell.owner().and_then(|owner| owner.key());
-            actors.push(OverloadedActor { id: cell.id.clone(), type_name: (cell.actor_type.name)(), key });
-        }
+impl Overload {
+    /// Returns why the actor is overloaded, or has been since the last time.
+    fn take_cause(&mut self) -> Option<Cause> {
+        self.report.news.take().or(self.episode.as_ref().map(|episode| episode.cause))
     }
-    actors
 }
 
 /// Returns `true` if a call that begins `now` has waited for half of its time.
@@ -150,17 +137,18 @@ impl<S: ActorSystem> ActorCell<S> {
                 break;
             }
             let arrival = first.remove();
-            if let Some(error) = self.refusal(&overload, arrival, now)
+            if let Some(cause) = self.cause_to_refuse(&overload, arrival, now)
                 && let Some(job) = self.mailbox.withdraw(ticket)
             {
-                self.episode(&mut overload).note_refusal(now);
-                refused.push((job, error));
+                self.episode(&mut overload, cause).note_refusal(now);
+                refused.push((job, cause));
             }
         }
         overload.timer = None;
         self.set_timer(overload);
-        for (job, error) in refused {
-            self.refuse(job, error);
+        report(self, self.overload());
+        for (job, cause) in refused {
+            self.refuse(job, self.refusal(cause));
         }
     }
 }
@@ -177,9 +165,10 @@ impl<S: ActorSystem> ActorCell<S> {
             return None;
         }
         let mut overload = queue.overload_at(now);
-        let error = queue.refusal(&overload, arrival, now)?;
-        queue.episode(&mut overload).note_refusal(now);
-        Some(error)
+        let cause = queue.cause_to_refuse(&overload, arrival, now)?;
+        queue.episode(&mut overload, cause).note_refusal(now);
+        report(queue, overload);
+        Some(queue.refusal(cause))
     }
 
     /// Notes the end of a call that began late. If it has missed its deadline, the actor is behind.
@@ -192,7 +181,9 @@ impl<S: ActorSystem> ActorCell<S> {
         {
             let front = self.front();
             let queue = front.as_deref().unwrap_or(self);
-            queue.episode(&mut queue.overload_at(now)).note_miss(arrival, now);
+            let mut overload = queue.overload_at(now);
+            queue.episode(&mut overload, Cause::Misses).note_miss(arrival, now);
+            report(queue, overload);
         }
     }
 
@@ -200,7 +191,9 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn note_overflow(&self, job: &Envelope<S>) {
         if job.may_be_shed() {
             let now = now();
-            self.episode(&mut self.overload_at(now)).note_refusal(now);
+            let mut overload = self.overload_at(now);
+            self.episode(&mut overload, Cause::FullMailbox).note_refusal(now);
+            report(self, overload);
         }
     }
 
@@ -209,33 +202,33 @@ impl<S: ActorSystem> ActorCell<S> {
         self.owner()?.front()
     }
 
-    /// Returns the error for a call that has waited until `now`, if that is too long.
-    fn refusal(&self, overload: &Overload, call: Arrival, now: Instant) -> Option<SystemError> {
-        let what = if self.is_beyond_limit(call, now) {
+    /// Returns why a call that has waited until `now` is refused, if it is.
+    fn cause_to_refuse(&self, overload: &Overload, call: Arrival, now: Instant) -> Option<Cause> {
+        if self.is_beyond_limit(call, now) {
+            return Some(Cause::QueueTime);
+        }
+        if overload.episode.as_ref()?.refuses(call, now) { Some(Cause::Misses) } else { None }
+    }
+
+    fn refusal(&self, cause: Cause) -> SystemError {
+        let what = if cause == Cause::QueueTime {
             let limit = self.system.settings().queue_time_max;
             format!("the call has waited {limit:?} for actor {} (see `Limits::queue_time_max`)", self.id)
-        } else if overload.episode.as_ref()?.refuses(call, now) {
-            format!("actor {} gets more calls than it can serve, and this one has waited for half of its time", self.id)
         } else {
-            return None;
+            format!("actor {} gets more calls than it can serve, and this one has waited for half of its time", self.id)
         };
-        Some(SystemError::Overloaded { what: what.into() })
+        SystemError::Overloaded { what: what.into() }
     }
 
     fn is_beyond_limit(&self, call: Arrival, now: Instant) -> bool {
         self.system.settings().queue_time_limit().is_some_and(|limit| now >= later(call.at, limit))
     }
 
-    /// Returns the overload that is under way, or begins one.
-    fn episode<'a>(&self, overload: &'a mut Overload) -> &'a mut Episode {
-        if !overload.is_listed
-            && let Some(statistics) = self.system.statistics()
-        {
-            overload.is_listed = true;
-            statistics.note_overloaded(self.me.clone());
-        }
+    /// Returns the overload that is under way, or begins one. The caller has to [`report`] it.
+    fn episode<'a>(&self, overload: &'a mut Overload, cause: Cause) -> &'a mut Episode {
+        overload.report.news = Some(cause);
         self.mailbox.set_overloaded(true);
-        overload.episode.get_or_insert_default()
+        overload.episode.get_or_insert_with(|| Episode::new(cause))
     }
 
     /// Locks the state, and ends an overload that is over.

@@ -5,7 +5,7 @@
 //! A call is *late* once it has waited for half of the time that it had on arrival. An actor is *behind* once a call that began
 //! late has missed its deadline. Calls that arrive from then on are refused if they become late.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use actor_wire::{FOR_EVER, Instant, later};
 
@@ -45,9 +45,28 @@ impl Arrival {
     }
 }
 
+/// How an overload shows.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Cause {
+    Misses,
+    QueueTime,
+    FullMailbox,
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Misses => "calls have waited so long that they have missed their deadlines, so it refuses the excess",
+            Self::QueueTime => "it refuses calls that have waited for `Limits::queue_time_max`",
+            Self::FullMailbox => "its mailbox is full, so it refuses calls",
+        })
+    }
+}
+
 /// One overload of an actor. It begins with a miss or a refusal, and ends when no call waits.
-#[derive(Default)]
 pub(super) struct Episode {
+    /// How it has begun.
+    pub(super) cause: Cause,
     behind: Option<Behind>,
     last_refusal: Option<Instant>,
     /// `true` if no call was waiting at some time since the last miss or refusal.
@@ -63,6 +82,10 @@ struct Behind {
 }
 
 impl Episode {
+    pub(super) fn new(cause: Cause) -> Self {
+        Self { cause, behind: None, last_refusal: None, has_caught_up: false }
+    }
+
     /// Notes that a call which began late has missed its deadline.
     ///
     /// One miss does not harm the calls that are queued already. But if misses go on while new calls wait, the queued calls that

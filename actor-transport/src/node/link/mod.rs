@@ -372,6 +372,7 @@ impl PeerLink {
             Some(actor) => actor.cancel(&token),
             None => token.cancel(),
         }
+        abandoned::check(self);
     }
 
     /// Remembers the reader's task, so that closing the link aborts it. If the link has closed meanwhile, aborts it now.

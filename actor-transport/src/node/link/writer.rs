@@ -10,6 +10,7 @@ use actor_wire::{
 };
 
 use super::{
+    abandoned,
     guard::{LinkGuard, LinkTask},
     shared_session::{Flushed, SentBy},
 };
@@ -98,6 +99,7 @@ async fn write(guard: LinkGuard, number: u32) {
         let is_due = link.next_timeout().is_some_and(|timeout| timeout <= began);
         if is_due || is_timer {
             message_buffer::free_unused(began);
+            abandoned::check(link);
         }
         let mut has_timed_out = false;
         if is_due && let Err(why) = link.session.handle_timeout(began) {

@@ -1,0 +1,133 @@
+//! Shows the actors that are overloaded: to tools that ask, and in the log.
+
+use std::{
+    any::Any,
+    collections::BTreeMap,
+    fmt,
+    sync::{Arc, Mutex, MutexGuard, Weak},
+};
+
+use actor_wire::{LogLimit, LogLine, OneLine, StateLog, StateWarning, after, lock, now};
+
+use super::{Overload, rule::Cause};
+use crate::{ActorSystem, Statistics, cell::ActorCell, push_and_tidy};
+
+/// What a system knows of the overloads of all its actors.
+#[derive(Default)]
+pub(crate) struct Overloads {
+    /// The cells of the actors that are overloaded, or have been.
+    cells: Mutex<Vec<Weak<dyn Any + Send + Sync>>>,
+    /// A limit for each type of actor, so that thousands of entities do not hide the server beside them.
+    lines: Mutex<BTreeMap<&'static str, LogLimit>>,
+}
+
+impl Overloads {
+    fn admit<Id: std::hash::Hash>(&self, actor: &OverloadedActor<Id>) -> Option<LogLine> {
+        lock(&self.lines).entry(actor.type_name).or_default().admit(&actor.id)
+    }
+}
+
+/// What was reported of one actor.
+#[derive(Default)]
+pub(super) struct Report {
+    /// The cause of the latest miss or refusal that the log has not seen.
+    pub(super) news: Option<Cause>,
+    /// `true` once the system's `Overloads` know the actor.
+    is_listed: bool,
+    /// `true` while a task follows the overload. That task has the `log` meanwhile.
+    is_followed: bool,
+    log: StateLog,
+}
+
+/// An actor that is overloaded, for tools.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct OverloadedActor<Id> {
+    pub id: Id,
+    pub type_name: &'static str,
+    /// Set for an entity.
+    pub key: Option<Arc<str>>,
+}
+
+impl<Id: fmt::Display> fmt::Display for OverloadedActor<Id> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.key {
+            Some(key) => write!(f, "entity \"{}\" of type `{}`", OneLine(key), self.type_name),
+            None => write!(f, "actor {} of type `{}`", OneLine(&self.id), self.type_name),
+        }
+    }
+}
+
+/// Returns the actors of a system that are overloaded now.
+#[doc(hidden)]
+pub fn overloaded_actors<S: ActorSystem>(statistics: &Statistics) -> Vec<OverloadedActor<S::ActorId>> {
+    let listed: Vec<_> = lock(&statistics.overloads.cells).iter().filter_map(Weak::upgrade).collect();
+    let mut actors = Vec::new();
+    for cell in listed {
+        let Ok(cell) = cell.downcast::<ActorCell<S>>() else { continue };
+        let is_overloaded = cell.overload_at(now()).episode.is_some();
+        if is_overloaded {
+            actors.push(describe(&cell));
+        }
+    }
+    actors
+}
+
+fn describe<S: ActorSystem>(cell: &ActorCell<S>) -> OverloadedActor<S::ActorId> {
+    let key = cell.owner().and_then(|owner| owner.key());
+    OverloadedActor { id: cell.id.clone(), type_name: (cell.actor_type.name)(), key }
+}
+
+/// Makes a miss or a refusal known, and unlocks the state.
+pub(super) fn report<S: ActorSystem>(cell: &ActorCell<S>, mut overload: MutexGuard<'_, Overload>) {
+    let report = &mut overload.report;
+    if report.is_followed || report.news.is_none() {
+        return;
+    }
+    if !report.is_listed
+        && let Some(statistics) = cell.system.statistics()
+    {
+        report.is_listed = true;
+        push_and_tidy(&mut lock(&statistics.overloads.cells), cell.me.clone(), |known| known.strong_count() > 0);
+    }
+    report.is_followed = true;
+    let log = std::mem::take(&mut report.log);
+    drop(overload);
+    drop(cell.execute(Box::pin(follow(cell.me.clone(), cell.system.clone(), describe(cell), log))));
+}
+
+/// Logs an overload, and checks it until it is over. No further call may arrive that would notice that.
+async fn follow<S: ActorSystem>(
+    cell: Weak<ActorCell<S>>,
+    system: S,
+    actor: OverloadedActor<S::ActorId>,
+    mut log: StateLog,
+) {
+    static WITHOUT_STATISTICS: Overloads =
+        Overloads { cells: Mutex::new(Vec::new()), lines: Mutex::new(BTreeMap::new()) };
+    let overloads = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.overloads);
+    while let Some(cell) = cell.upgrade() {
+        let now = now();
+        let cause = cell.overload_at(now).take_cause();
+        if let Some(cause) = cause {
+            if let Some(StateWarning { skipped, remark }) = log.note_bad(now, || overloads.admit(&actor)) {
+                tracing::warn!(target: "distributed_actor", skipped, "{actor} is overloaded: {cause}{remark}");
+            }
+        } else {
+            if log.note_good(now) {
+                tracing::info!(target: "distributed_actor", "{actor} is no longer overloaded");
+            }
+            let report = &mut cell.overload().report;
+            if log.is_settled() && report.news.is_none() {
+                report.is_followed = false;
+                report.log = log;
+                return;
+            }
+        }
+        drop(cell);
+        system.sleep_until(after(StateLog::INTERVAL)).await;
+    }
+    if !log.is_settled() {
+        tracing::info!(target: "distributed_actor", "{actor} is no longer overloaded: it has ended");
+    }
+}
