@@ -50,7 +50,7 @@ impl Catalog for Shelf {
 }
 
 /// The token of the example's client. A real one is random, and comes from a login or a secret.
-const TOKEN: &str = "the token of the shop";
+pub(crate) const TOKEN: &str = "the token of the shop";
 
 struct Login {
     /// Stands for a table of tokens in a database.
@@ -65,7 +65,7 @@ impl Interceptor for Login {
     }
 }
 
-async fn start_server(builder: NodeBuilder) -> Result<Node, Box<dyn Error>> {
+pub(crate) async fn start_server(builder: NodeBuilder) -> Result<Node, Box<dyn Error>> {
     let mut limits = Limits::default();
     limits.queue_time_max = Duration::from_millis(500);
     let login = Login { users: HashMap::from([(TOKEN, "shop")]) };
@@ -79,7 +79,7 @@ async fn start_server(builder: NodeBuilder) -> Result<Node, Box<dyn Error>> {
     Ok(node)
 }
 
-async fn start_console(node: &Node) -> Result<Console, Box<dyn Error>> {
+pub(crate) async fn start_console(node: &Node) -> Result<Console, Box<dyn Error>> {
     let address = setting("CONSOLE_ADDRESS")?;
     let token = setting("CONSOLE_TOKEN")?;
     let console = Console::builder().token(token).serve(node, address).await?;

@@ -1,17 +1,13 @@
 //! Opens the page in Chromium. `.ci/servers` runs these tests.
-//!
-//! The screenshots are in `target/console`.
 
-use std::{path::PathBuf, process::Stdio, time::Duration};
+use std::time::Duration;
 
 use actor_console::Console;
 use distributed_actor::{ActorRef, Node, distributed_actor, health::ProblemKind};
-use tokio::{
-    process::Command,
-    time::{sleep, timeout},
-};
+use tokio::time::sleep;
 
 use crate::{
+    chromium::open,
     shop::{Order, Switched, kinds, member, until},
     snapshot,
 };
@@ -27,28 +23,6 @@ const VIEWS: [(&str, &[&str]); 8] = [
     ("failures", &["Mailer", "smtp.example.com refused the connection"]),
     ("calls", &["outside any actor", "Till", "Bank"]),
 ];
-
-/// Opens an address, and returns the page's elements once it has been open for some seconds of its own time.
-async fn open(url: &str, picture: &str, dark: bool) -> String {
-    let folder = workspace().join("target/console");
-    std::fs::create_dir_all(&folder).unwrap();
-    let profile = tempfile::tempdir().unwrap();
-    let mut browser = Command::new(std::env::var("CHROMIUM").unwrap_or_else(|_| "chromium".into()));
-    browser.args(["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--window-size=1360,760"]);
-    browser.arg("--virtual-time-budget=7000").arg("--dump-dom");
-    browser.arg(format!("--user-data-dir={}", profile.path().display()));
-    browser.arg(format!("--screenshot={}", folder.join(picture).display()));
-    if dark {
-        browser.arg("--blink-settings=preferredColorScheme=0");
-    }
-    let output = browser.arg(url).kill_on_drop(true).stderr(Stdio::null()).output();
-    let output = timeout(Duration::from_secs(60), output).await.expect("Chromium ends").unwrap();
-    String::from_utf8(output.stdout).unwrap()
-}
-
-fn workspace() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..")
-}
 
 #[tokio::test]
 #[ignore = "needs Chromium: see `.ci/servers`"]

@@ -2,8 +2,14 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+#[path = "../../../tests/support/observer.rs"]
+mod observer;
+
 mod browser;
+mod chromium;
 mod common;
+mod counts;
+mod drill;
 #[cfg(unix)]
 mod editing;
 mod entities;
