@@ -1,5 +1,5 @@
-//! A real Prometheus reads the metrics, and answers each query of the dashboard in `docs/grafana.json`. `.ci/servers` runs
-//! this test.
+//! A real Prometheus reads the metrics, answers each query of the dashboard in `docs/grafana.json`, and checks the alert rules.
+//! `.ci/servers` runs these tests.
 
 use std::{
     net::{SocketAddr, TcpListener},
@@ -73,6 +73,16 @@ async fn each_query_of_the_dashboard_has_an_answer() {
         }
     }
     calls.abort();
+}
+
+#[tokio::test]
+#[ignore = "needs promtool: see `.ci/servers`"]
+async fn the_alert_rules_are_valid_and_fire_only_in_incidents() {
+    let deploy = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
+    for arguments in [["check", "rules", "alerts.yml"], ["test", "rules", "tests/alerts.yml"]] {
+        let output = Command::new("promtool").args(arguments).current_dir(deploy).output().await.unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
 }
 
 /// Waits until a query finds a number.
