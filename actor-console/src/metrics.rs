@@ -98,7 +98,8 @@ pub(crate) fn text(
 }
 
 fn rpc_method(actor_type: &str, method: &str) -> String {
-    format!("{actor_type}/{method}")
+    // The methods that the node does not have are counted under one word.
+    if method.is_empty() { actor_type.into() } else { format!("{actor_type}/{method}") }
 }
 
 type Labels<'a> = &'a [(&'a str, &'a str)];

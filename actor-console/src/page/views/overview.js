@@ -31,8 +31,8 @@ function figures(cluster) {
   return panel(null, null, h("dl", { class: "figures" },
     figure("Calls", known ? rate(sum("rate")) : "–", "per second", spark(history("calls"))),
     figure("Failed calls", known ? rate(sum("failureRate")) : "–", "per second", spark(history("failures"), "bad")),
-    figure("Own errors of methods", known ? rate(sum("errorRate")) : "–", "per second", spark(history("errors"))),
-    figure("99% of calls end within", duration(slow), "", h("p", { class: "muted" }, `half within ${duration(quantile({ counts: [...counts].map((many) => many ?? 0) }, cluster.bounds, 0.5))}`)),
+    figure("Own errors", known ? rate(sum("errorRate")) : "–", "per second", spark(history("errors"))),
+    figure("99% end within", duration(slow), "", h("p", { class: "muted" }, `half within ${duration(quantile({ counts: [...counts].map((many) => many ?? 0) }, cluster.bounds, 0.5))}`)),
     figure("Actors", count(actors), "", h("p", { class: "muted" }, `of ${plural(types.size, "type")}`)),
     figure("Dead letters", count(cluster.up.reduce((total, node) => total + node.dead_letters, 0)), "", h("p", { class: "muted" }, "failed one-way messages"))));
 }
@@ -65,6 +65,6 @@ function tiles(cluster) {
       h("b", null, h("span", { class: `dot ${node.ready ? "good" : "bad"}` }), h("span", null, node.label)),
       h("small", null, node.ready ? `${plural(node.actors, "actor")}, ${rate(node.rate)}/s` : node.snapshot ? "not ready" : node.dead ? "dead" : "no answer"), bar((node.rate ?? 0) / most));
   const others = cluster.others.length > 0 && h("a", { class: "tile", href: "#/nodes" },
-    h("b", null, h("span", { class: "dot" }), h("span", null, plural(cluster.others.length, "other peer"))), h("small", null, "connected"));
+    h("b", null, h("span", { class: "dot" }), h("span", null, plural(cluster.others.length, "peer"))), h("small", null, "without a report"));
   return panel("Nodes", { more: "#/nodes" }, h("div", { class: "body" }, h("div", { class: "tiles" }, cluster.nodes.map(tile), others)));
 }
