@@ -77,16 +77,20 @@ function describe(report) {
   const { problems = [], stores = [], durations = [] } = report.diagnosis ?? {};
   const failed = Map.groupBy(durations.filter((calls) => calls.error_type), methodKey);
   const methods = report.snapshot?.methods.map((method) => {
-    const total = (own) => (failed.get(methodKey(method)) ?? []).filter((calls) => calls.is_own_error === own).flatMap((calls) => calls.latency.counts).reduce((sum, many) => sum + many, 0);
-    const errors = total(true);
-    const failures = report.diagnosis ? total(false) : method.failures;
+    const ended = (own) => (failed.get(methodKey(method)) ?? []).filter((calls) => calls.is_own_error === own);
+    const errors = addUp(ended(true).flatMap((calls) => calls.latency.counts));
+    const failures = report.diagnosis ? addUp(ended(false).flatMap((calls) => calls.latency.counts)) : method.failures;
+    // Refused calls take no time, and would make an overloaded method look fast.
+    const refused = addUp(ended(false).map((calls) => calls.latency.counts[0] ?? 0));
+    const counts = method.latency.counts.map((many, at) => (at === 0 ? Math.max(0, many - refused) : many));
     // Nodes up to 0.1.6 do not count a refused call as a call.
-    return { ...method, calls: Math.max(method.calls, errors + failures), errors, failures };
+    return { ...method, calls: Math.max(method.calls, errors + failures), errors, failures, latency: { ...method.latency, counts } };
   });
   const ready = Boolean(report.snapshot) && !problems.some((problem) => problem.blocks_readiness);
   return { ...report, ...(report.snapshot ?? {}), methods, problems, stores, ready, label: report.name || report.node.slice(0, 8) };
 }
 
+const addUp = (numbers) => numbers.reduce((total, number) => total + number, 0);
 const methodKey = (method) => `${method.side} ${method.actor_type} ${method.method}`;
 const flowKey = (flow) => `${flow.from} ${flow.to}`;
 const served = (node) => node.methods.reduce((sum, method) => sum + (method.side === "callee" ? method.calls : 0), 0);
