@@ -124,6 +124,9 @@ pub mod feature {
     /// The node reports whether it is ready to a peer that asks.
     #[doc(hidden)]
     pub const READINESS: u64 = 1 << 15;
+    /// Concerns one connection: its dialer has a listener for guests, so the acceptor may be its guest, too.
+    #[doc(hidden)]
+    pub const TAKES_GUESTS: u64 = 1 << 19;
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED
         | ENTITY_NAMES

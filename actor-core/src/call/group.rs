@@ -11,8 +11,9 @@ use std::{
 
 use actor_wire::{lock, now_or_never};
 
+use super::reference::origin;
 use crate::{
-    ActorRef, Callable, IdOf, StartJoins, SystemError, Termination, WeakRef, scheduler::future_set::FutureSet,
+    ActorRef, Callable, IdOf, NodeId, StartJoins, SystemError, Termination, WeakRef, scheduler::future_set::FutureSet,
     system::abilities,
 };
 
@@ -33,7 +34,7 @@ const SEARCH_MIN: usize = 64;
 pub struct Group<A: ?Sized + Callable>(Arc<Mutex<Members<A>>>);
 
 struct Members<A: ?Sized + Callable> {
-    actors: BTreeMap<IdOf<A>, GroupMember<A>>,
+    actors: BTreeMap<MemberKey<A>, GroupMember<A>>,
     /// The number of members at which ended ones are removed next.
     search_at: usize,
 }
@@ -67,6 +68,7 @@ impl<A: ?Sized + Callable> Group<A> {
         if has_ended(actor, &mut ended) {
             return Err(SystemError::UnknownActor { actor: actor.id().to_string().into() });
         }
+        let key = key_of(actor);
         let starting_life = StartJoins::starting_life(actor);
         // Dropped after the lock is released: it may hold the last reference to an actor.
         let _living;
@@ -74,12 +76,12 @@ impl<A: ?Sized + Callable> Group<A> {
         if members.actors.len() >= members.search_at.min(MEMBERS_MAX) {
             _living = members.forget_ended();
         }
-        if members.actors.len() >= MEMBERS_MAX && !members.actors.contains_key(actor.id()) {
+        if members.actors.len() >= MEMBERS_MAX && !members.actors.contains_key(&key) {
             return Err(SystemError::Overloaded { what: format!("the group is full ({MEMBERS_MAX} members)").into() });
         }
         let new =
             || GroupMember { actor: actor.downgrade(), count: 0, start_joins: StartJoins::default(), ended: None };
-        let member = members.actors.entry(actor.id().clone()).or_insert_with(new);
+        let member = members.actors.entry(key).or_insert_with(new);
         // Keep the newer watch and reference: the older ones may have ended with a connection.
         member.actor = actor.downgrade();
         member.ended = ended;
@@ -97,15 +99,16 @@ impl<A: ?Sized + Callable> Group<A> {
     pub fn leave(&self, actor: &ActorRef<A>) -> bool {
         // Dropped after the lock is released.
         let _left;
+        let key = key_of(actor);
         let mut members = lock(&self.0);
-        match members.actors.get_mut(actor.id()) {
+        match members.actors.get_mut(&key) {
             Some(member) if member.count > 1 => {
                 member.count -= 1;
                 member.start_joins.leave();
                 true
             }
             Some(_) => {
-                _left = members.actors.remove(actor.id());
+                _left = members.actors.remove(&key);
                 true
             }
             None => false,
@@ -171,6 +174,13 @@ fn has_ended<A: ?Sized + Callable>(actor: &ActorRef<A>, ended: &mut Option<Termi
     }
 }
 
+/// Equal references have equal keys.
+type MemberKey<A> = (IdOf<A>, Option<NodeId>);
+
+fn key_of<A: ?Sized + Callable>(actor: &ActorRef<A>) -> MemberKey<A> {
+    (actor.id().clone(), origin(actor))
+}
+
 impl<A: ?Sized + Callable> Default for Group<A> {
     fn default() -> Self {
         Self::new()
@@ -185,7 +195,7 @@ impl<A: ?Sized + Callable> Clone for Group<A> {
 
 impl<A: ?Sized + Callable> fmt::Debug for Group<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(lock(&self.0).actors.keys()).finish()
+        f.debug_set().entries(lock(&self.0).actors.keys().map(|(id, _)| id)).finish()
     }
 }
 

@@ -17,7 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, se
 
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold,
-    IdOf, Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
+    IdOf, Local, NodeId, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
     call::target::ReferenceOptions,
     cell::Counted,
     lifecycle::end_listeners::Ended,
@@ -303,9 +303,14 @@ where
     }
 }
 
+/// Returns what tells references with the same id apart. A guest may claim the id of a node to whose actors there are references.
+pub(super) fn origin<A: ?Sized + Callable>(actor: &ActorRef<A>) -> Option<NodeId> {
+    actor.system().internals()?.origin(actor.id())
+}
+
 impl<A: ?Sized + Callable> PartialEq for ActorRef<A> {
     fn eq(&self, other: &Self) -> bool {
-        self.id() == other.id()
+        self.id() == other.id() && origin(self) == origin(other)
     }
 }
 
@@ -319,7 +324,7 @@ impl<A: ?Sized + Callable> PartialOrd for ActorRef<A> {
 
 impl<A: ?Sized + Callable> Ord for ActorRef<A> {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.id().cmp(other.id())
+        self.id().cmp(other.id()).then_with(|| origin(self).cmp(&origin(other)))
     }
 }
 

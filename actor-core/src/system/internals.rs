@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::{ActorSystem, BoxFuture, Ending, Hold, SystemError};
+use crate::{NodeId, ActorSystem, BoxFuture, Ending, Hold, SystemError};
 
 /// The node's private part of [`ActorSystem`]. A node also keeps a runtime, and shows itself to the watchdog.
 #[doc(hidden)]
@@ -30,6 +30,9 @@ pub trait Internals<S: ActorSystem> {
     /// Returns this handle of the node if the actor can be reached only through it, so that a reference has to keep it.
     /// Such a handle does not keep the node running.
     fn only_way_to(&self, id: &S::ActorId) -> Option<&S>;
+
+    /// Returns what tells a guest's reference with this handle from others with the same id, if the id alone does not.
+    fn origin(&self, id: &S::ActorId) -> Option<NodeId>;
 
     /// Returns the handle for a reference that is decoded. Replaces a guest's alias in `id` by the guest's own node id,
     /// and an id that a guest may not pass by one that no actor has.

@@ -177,7 +177,7 @@ impl Inner {
             return self.local(id).map(Some);
         }
         // A reference that arrives in a message (`is_noting`) gets a hold, so the node notices when it is dropped.
-        if self.peers.knows(id.node(), is_noting()) {
+        if self.peers.knows(id.node(), is_noting()) || self.guest(id.node()).is_some() {
             Ok(None)
         } else {
             Err(SystemError::UnknownNode { node: id.node() })

@@ -7,6 +7,7 @@ use std::{
 };
 
 use actor_core::{
+    NodeId,
     ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, EncodeBuffer,
     Ending, EntityNames, Header, Hold, Internals, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply,
     Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
@@ -199,7 +200,7 @@ impl ActorSystem for Node {
                 Some(Arc::new((self.inner.hold(id), route.hold(&self.inner, id))))
             }
             Some(route) => route.hold(&self.inner, id),
-            None => Some(self.inner.hold(id)?),
+            None => Some(self.inner.hold(&self.held_id(id))?),
         }
     }
 
@@ -233,6 +234,10 @@ impl Internals<Self> for Node {
 
     fn only_way_to(&self, id: &ActorId) -> Option<&Self> {
         if self.guest_at(id.node()).is_some() { Some(self) } else { None }
+    }
+
+    fn origin(&self, id: &ActorId) -> Option<NodeId> {
+        self.origin_of(id)
     }
 
     fn for_reference(&self, id: &mut ActorId) -> Self {

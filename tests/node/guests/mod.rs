@@ -9,6 +9,7 @@ mod model;
 mod pending_requests;
 mod reference_cycles;
 mod rights;
+mod servers;
 mod simulated;
 mod users;
 

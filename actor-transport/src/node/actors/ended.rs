@@ -22,7 +22,7 @@ impl PeerLink {
     /// Notes that the peer has reported the end of an actor, or does not know it.
     pub(crate) fn note_ended(&self, instance: u64) {
         // A guest must not speak for the node whose id it claims.
-        if let Some(held) = self.inner.held.get(&ActorId::new(self.peer(), instance))
+        if let Some(held) = self.inner.held.get(&ActorId::new(self.key(), instance))
             && held.is_of_guest.load(Ordering::Relaxed) == self.guest.is_some()
         {
             return held.has_ended.store(true, Ordering::Relaxed);
@@ -37,7 +37,7 @@ impl PeerLink {
 
     /// Returns `true` if `note_ended` was called for this actor of the peer, and that is still remembered.
     pub(crate) fn knows_as_ended(&self, id: &ActorId) -> bool {
-        match self.inner.held.get(id) {
+        match self.inner.held.get(&self.held_id(id)) {
             Some(held) => held.has_ended.load(Ordering::Relaxed),
             None => lock(&self.state::<EndedActors>().0).contains(&id.instance()),
         }

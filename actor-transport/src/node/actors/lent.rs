@@ -114,7 +114,7 @@ impl LentActors {
         }
         all.version += 1;
         let Loans { ref mut peers, ref mut count, version, .. } = *all;
-        let loans = peers.entry(peer).or_default();
+        let loans = peers.entry(link.key()).or_default();
         for (id, keep) in references {
             let check_at = Some(later(now(), CHECK_PAUSE));
             if let Some(loan) = loans.get_mut(&id) {
@@ -193,7 +193,7 @@ impl LentActors {
         let mut all = lock(&self.loans);
         all.version += 1;
         let Loans { ref mut peers, ref mut count, version, .. } = *all;
-        let Some(loans) = peers.get_mut(&link.peer()) else { return rights };
+        let Some(loans) = peers.get_mut(&link.key()) else { return rights };
         for (id, references) in released {
             let Some(loan) = loans.get_mut(&id) else { continue };
             subtract(&mut loan.references, references);
@@ -212,7 +212,7 @@ impl LentActors {
                 *count -= 1;
             }
         }
-        self.tidy(all, link.peer());
+        self.tidy(all, link.key());
         drop(gone);
         rights
     }
@@ -290,7 +290,7 @@ impl LentActors {
 
     /// Records which of these actors the peer still has references to. Skips loans that have changed since the question.
     pub(crate) fn checked(&self, link: &PeerLink, asked: &[(ActorId, u64)], holds: &[bool]) {
-        let peer = link.peer();
+        let peer = link.key();
         let mut gone = Vec::new();
         let mut all = lock(&self.loans);
         let Some(loans) = all.peers.get_mut(&peer) else { return };

@@ -410,21 +410,21 @@ impl PeerLink {
     fn has_sent(&self, held: &HeldActor) {
         if self.guest.is_some() {
             // A guest has all other references from this node. Borrowing one back would keep its actor alive forever.
-            if held.id().node() != self.peer {
-                return held.hand_back(self.peer, self.number);
+            if held.id().node() != self.key() {
+                return held.hand_back(self.key(), self.number);
             }
             held.is_of_guest.store(true, Ordering::Relaxed);
         }
-        self.inner.count_loan(held, self.peer, self.number);
+        self.inner.count_loan(held, self.key(), self.number);
         // A message may be decoded long after it has arrived.
         if self.is_closed() {
-            held.doubt_loan(self.peer);
+            held.doubt_loan(self.key());
         }
     }
 
     /// Holds an actor for a reference that the peer has sent as a plain id.
     pub(crate) fn hold(&self, id: &ActorId) -> Arc<HeldActor> {
-        let held = self.inner.held_actor(id);
+        let held = self.inner.held_actor(&self.held_id(id));
         self.has_sent(&held);
         held
     }
@@ -476,7 +476,7 @@ fn answer_holds(link: &Arc<PeerLink>, actors: &[ActorId], reply: Responder<Vec<b
     let is_trusted = link.identity.get().is_some_and(|peer| !peer.is_guest() && !peer.is_stranger());
     let holds = |id: &ActorId| match link.inner.extensions.route(id) {
         Some(route) if !route.is_counted() => is_trusted && route.description(id).is_some(),
-        _ => link.inner.held.get(id).is_some_and(|held| held.is_from(link.peer())),
+        _ => link.inner.held.get(&link.held_id(id)).is_some_and(|held| held.is_from(link.key())),
     };
     let answer: Vec<_> = actors.iter().map(holds).collect();
     if !answer.contains(&false) || !link.session.peek(Session::has_backlog) {

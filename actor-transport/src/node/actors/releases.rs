@@ -43,7 +43,8 @@ pub(super) async fn report_releases(inner: Arc<Inner>) {
 fn report_to(link: Arc<PeerLink>, released: Tallies) {
     let mut present = Vec::new();
     let mut earlier = Vec::new();
-    for (id, tally) in released {
+    for (held, tally) in released {
+        let id = link.sent_id(&held);
         let on_link = tally.on(link.number);
         if on_link > 0 {
             present.push((id, on_link));
@@ -67,7 +68,7 @@ async fn report_earlier(link: Arc<PeerLink>, released: ReferenceCounts) {
         // Nodes up to version 0.1.5 refuse that, and would subtract the references from a new loan. A count of 0 is always
         // safe: the lender then asks later whether this node still holds the actor.
         for (id, count) in &mut batch {
-            let has_new_loan = link.inner.held.get(id).is_some_and(|held| held.is_from(link.peer()));
+            let has_new_loan = link.inner.held.get(&link.held_id(id)).is_some_and(|held| held.is_from(link.key()));
             if has_new_loan || error.outcome() != Outcome::NotExecuted {
                 *count = 0;
             }

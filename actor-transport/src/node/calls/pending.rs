@@ -112,7 +112,7 @@ impl PendingCast {
             session.cast(now(), &call, body)
         })?;
         // Otherwise the release of the last reference could overtake a cast that waits for its actor.
-        let held = if key.is_waiting() { link.inner.held.get(&request.target) } else { None };
+        let held = if key.is_waiting() { link.inner.held.get(&link.held_id(&request.target)) } else { None };
         Ok(Self { link, key: Some(key), _held: held })
     }
 

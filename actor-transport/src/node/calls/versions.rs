@@ -122,7 +122,10 @@ impl Node {
         let reads_names = |link: &PeerLink| link.session.peek(|session| session.may_send_names());
         match self.known_link(peer) {
             Some(link) => reads_names(link),
-            None => self.inner.peers.any_link(peer).is_none_or(|link| reads_names(&link)),
+            None => {
+                let key = self.guest_at(peer).map_or(peer, |guest| guest.key());
+                self.inner.peers.any_link(key).is_none_or(|link| reads_names(&link))
+            }
         }
     }
 }

@@ -30,6 +30,7 @@ use crate::{
     Address,
     node::{
         Inner, NodeStage, PeerLink,
+        guests::servers::takes_guests,
         link::{
             guard::{LinkGuard, LinkTask},
             reader,
@@ -157,19 +158,24 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<
         return Err(Reject::ShuttingDown);
     }
     let accepted = if terms.standing != Standing::Trusted {
-        // A node that is connected already uses that connection.
-        if inner.peers.attached(hello.node).is_some() {
+        // A node that is connected already uses that connection. It cannot if this node has dialed it, and is its guest.
+        let can_share = |link: Arc<PeerLink>| {
+            !takes_guests(hello) || matches!(link.side(), Some(Side::Acceptor { .. })) || inner.peers.is_member(hello.node)
+        };
+        if inner.peers.attached(hello.node).is_some_and(can_share) {
             return Err(Reject::Duplicate);
         }
         let user = terms.user.as_ref().map(|user| &user.name);
         inner.end_former_login(hello, user);
         let accepted = inner.peers.take_guest(inner, hello, user)?;
         // If the guest has released references while it was away, those messages were lost.
-        inner.lent.check_all(hello.node);
+        inner.lent.check_all(accepted.link.key());
         inner.check_loans();
         accepted
     } else {
         inner.note_dial_back(hello.node);
+        // The dialer has one link to this node, so it has given up any connection as a guest.
+        inner.dismiss_guest(hello.node);
         // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
         let accepted = inner.peers.take_connection(inner, hello, survives(hello.node, inner.id))?;
         if terms.has_user() {

@@ -119,6 +119,11 @@ async fn try_addresses(link: &Arc<PeerLink>) {
             if !matches!(attempt, Err(Failure::Duplicate)) || now() >= until {
                 break attempt;
             }
+            // The peer's own dial may have made it a guest here, and this is its listener for trusted peers. It has room for
+            // only one connection to this node, which has to be the trusted one.
+            if !link.is_attached() && inner.guest(node).is_some() && inner.dismiss_guest(node) {
+                continue;
+            }
             // The peer prefers its own dial. That connection arrives soon, unless it fails.
             inner.peers.set_dial(link, DialStage::Waiting);
             if timeout(DUPLICATE_WAIT.min(inner.limits.handshake_time_max), link.settled()).await.is_ok() {

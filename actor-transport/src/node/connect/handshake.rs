@@ -114,6 +114,9 @@ pub(super) async fn shake_hands(
     if terms.made_by == MadeBy::Closure {
         own.features |= feature::LOGIN;
     }
+    if inner.connector.guest_addresses > 0 {
+        own.features |= feature::TAKES_GUESTS;
+    }
     let token = inner.connector.tokens.mint();
     let mut handshake = Handshake::dial_over(own, carries.facts(token.token));
     let mut rest = BytesMut::new();

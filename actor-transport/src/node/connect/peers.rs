@@ -1,6 +1,7 @@
 //! The nodes that are known, the links to them, and their addresses.
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -16,6 +17,7 @@ use crate::{
     Address,
     node::{
         Inner, PeerLink,
+        guests::KnownAs,
         link::{session_order::SessionOrder, writer},
     },
     protocol::{PeerHello, Reject, Session, SessionStats},
@@ -121,7 +123,7 @@ impl Peers {
         wins: bool,
     ) -> Result<AcceptedLink, Reject> {
         // A guest must not keep a node out by claiming its id.
-        inner.dismiss_guest(hello.node);
+        inner.dismiss_client(hello.node);
         let mut table = lock(&self.table);
         if table.closed {
             return Err(Reject::ShuttingDown);
@@ -182,10 +184,15 @@ impl Peers {
         // A guest has an entry only while it has a link. Any other entry belongs to a node, whose id the guest must not
         // take.
         let is_other = |peer: &KnownNode| peer.link.as_ref().is_none_or(|link| link.guest.is_none());
-        let is_id_taken = table.peers.get(&hello.node).is_some_and(is_other);
-        let guest = inner.admit_guest(hello, user, is_id_taken)?;
-        let link = PeerLink::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, hello.node));
-        let superseded = table.heard_of(hello.node).link.replace(link.clone());
+        let known = match table.peers.get(&hello.node) {
+            Some(peer) if peer.is_member => KnownAs::Member,
+            Some(peer) if is_other(peer) => KnownAs::Node,
+            _ => KnownAs::Nothing,
+        };
+        let guest = inner.admit_guest(hello, user, known)?;
+        let key = guest.key();
+        let link = PeerLink::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, key));
+        let superseded = table.heard_of(key).link.replace(link.clone());
         drop(table);
         writer::start(&link);
         Ok(AcceptedLink { link, superseded })
@@ -257,7 +264,7 @@ impl Peers {
     /// Removes a link that has failed or was lost.
     pub(crate) fn lost(&self, link: &Arc<PeerLink>) {
         let mut table = lock(&self.table);
-        let Some(peer) = table.peers.get_mut(&link.peer()) else { return };
+        let Some(peer) = table.peers.get_mut(&link.key()) else { return };
         if !peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) {
             return;
         }
@@ -267,7 +274,7 @@ impl Peers {
             if !peer.is_wanted {
                 table.hearsay -= 1;
             }
-            table.peers.remove(&link.peer());
+            table.peers.remove(&link.key());
         }
     }
 
@@ -444,6 +451,10 @@ impl Peers {
         }
     }
 
+    pub(crate) fn is_member(&self, node: NodeId) -> bool {
+        lock(&self.table).peers.get(&node).is_some_and(|peer| peer.is_member)
+    }
+
     /// Returns `true` if this node knows members of a cluster, and the peer is not one of them.
     pub(crate) fn is_outsider(&self, node: NodeId) -> bool {
         let table = lock(&self.table);
@@ -459,17 +470,18 @@ impl Peers {
         peer.learn(addresses);
     }
 
+    /// Lists the peers, with each id once. A guest is listed under the id that it claims, unless a node has that.
     pub(crate) fn list(&self) -> Vec<PeerInfo> {
-        lock(&self.table)
-            .peers
-            .iter()
-            .map(|(id, peer)| PeerInfo {
-                id: *id,
-                addresses: peer.addresses.clone(),
-                connected: peer.link.as_ref().is_some_and(|link| link.is_attached()),
-                session: peer.link.as_ref().map(|link| link.session.peek(Session::stats)),
-            })
-            .collect()
+        let mut listed = BTreeMap::new();
+        for (key, peer) in &lock(&self.table).peers {
+            let id = peer.link.as_ref().map_or(*key, |link| link.peer());
+            if id == *key || !listed.contains_key(&id) {
+                let connected = peer.link.as_ref().is_some_and(|link| link.is_attached());
+                let session = peer.link.as_ref().map(|link| link.session.peek(Session::stats));
+                listed.insert(id, PeerInfo { id, addresses: peer.addresses.clone(), connected, session });
+            }
+        }
+        listed.into_values().collect()
     }
 
     pub(crate) fn links(&self) -> Vec<Arc<PeerLink>> {

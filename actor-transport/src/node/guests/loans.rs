@@ -33,7 +33,7 @@ impl Guest {
         if has_ended || token.is_none() {
             return self.leave(inner);
         }
-        let is_needed = inner.lent.has(self.node) || self.is_alias_used.load(Ordering::Relaxed);
+        let is_needed = inner.lent.has(self.key) || self.is_alias_used.load(Ordering::Relaxed);
         if !is_needed || self.link(inner).is_some_and(|link| !link.is_closed()) {
             return;
         }
@@ -44,7 +44,7 @@ impl Guest {
             sleep(time).await;
             // Each session has another token, so an unchanged token means that the guest has not come back.
             if guest.token() == token && !guest.has_left() {
-                inner.lent.forget(guest.node);
+                inner.lent.forget(guest.key);
             }
         });
     }

@@ -7,6 +7,7 @@
 pub(crate) mod claims;
 pub(crate) mod loans;
 mod references;
+pub(crate) mod servers;
 mod shown_ids;
 
 use std::sync::{
@@ -17,7 +18,10 @@ use std::sync::{
 use actor_core::{ActorId, AnyLocal, EncodeBuffer, NodeId, SystemError};
 use actor_wire::{lock, split_mix};
 
-use self::shown_ids::{IdOwner, ShownIds};
+use self::{
+    servers::takes_guests,
+    shown_ids::{IdOwner, ShownIds},
+};
 use super::{
     Inner, Node, PeerLink,
     calls::{operation::Payload, passing::noting_into},
@@ -29,12 +33,33 @@ use crate::{
     weak_table::WeakTable,
 };
 
+const ID_IS_TAKEN: &str = "the guest has the id of a node that this one knows; two servers that call each other both \
+                           need `guests()`, or else a second listener for peers";
+
+/// As what a node knows the id that a guest claims.
+#[derive(Clone, Copy)]
+pub(crate) enum KnownAs {
+    Nothing,
+    Node,
+    Member,
+}
+
+/// `servers.rs` explains the last two.
+#[derive(Clone, Copy, PartialEq)]
+enum GuestKind {
+    Client,
+    Server,
+    Rival,
+}
+
 /// The guests of a node.
 #[derive(Default)]
 pub(crate) struct Guests {
-    /// The latest guest with each id.
+    /// The latest guest with each id, apart from rivals.
     by_id: WeakTable<NodeId, Guest>,
     pub(crate) by_alias: WeakTable<NodeId, Guest>,
+    /// By alias: see `servers.rs`.
+    rivals: WeakTable<NodeId, Guest>,
     /// Set once the program has made a service at a guest's connection. Until then, no call has to look for one.
     has_services: AtomicBool,
     /// Set once a login, a hook or a peer has named a user. Programs without users may rely on guests getting all metadata.
@@ -63,6 +88,9 @@ pub(crate) struct Guest {
     user: Option<Arc<str>>,
     /// An id that this node has chosen, and that no other node or guest has.
     pub(crate) alias: NodeId,
+    /// The id under which the tables of peers and loans list the guest: its node id, or else its alias (`servers.rs`).
+    key: NodeId,
+    is_rival: bool,
     /// The user for whom other guests take its node id. Set when one of them is first sent a reference to its actors.
     id_owner: OnceLock<Arc<IdOwner>>,
     /// Set once the alias was written, perhaps to a store.
@@ -76,6 +104,10 @@ pub(crate) struct Guest {
 }
 
 impl Guest {
+    pub(crate) fn key(&self) -> NodeId {
+        self.key
+    }
+
     pub(crate) fn token(&self) -> Option<SessionToken> {
         *lock(&self.token)
     }
@@ -87,7 +119,7 @@ impl Guest {
     /// Ends the guest's references, and those to its actors.
     pub(crate) fn leave(&self, inner: &Inner) {
         if !self.has_left.swap(true, Ordering::AcqRel) {
-            inner.lent.forget(self.node);
+            inner.lent.forget(self.key);
         }
     }
 
@@ -108,12 +140,12 @@ impl Guest {
     /// Returns the link to the peer with this guest's id, unless it belongs to another peer that has claimed that id.
     fn latest_link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<PeerLink>> {
         let is_its = |link: &Arc<PeerLink>| link.guest.as_ref().is_some_and(|guest| Arc::ptr_eq(guest, self));
-        inner.peers.any_link(self.node).filter(is_its)
+        inner.peers.any_link(self.key).filter(is_its)
     }
 
     /// Returns `true` if the guest may call and watch this actor of the node.
     pub(crate) fn may_reach(&self, inner: &Inner, instance: u64) -> bool {
-        let is_lent = || inner.lent.get(self.node, &ActorId::new(inner.id, instance)).is_some();
+        let is_lent = || inner.lent.get(self.key, &ActorId::new(inner.id, instance)).is_some();
         !self.has_left() && (inner.kept.is_registered(instance) || is_lent() || self.passes.get(&instance).is_some())
     }
 }
@@ -176,7 +208,7 @@ impl Node {
         // Both are listed before any ends, because a client may log in again at once.
         let mut links = inner.peers.links();
         links.retain(|link| link.user() == Some(user));
-        let mut guests = inner.guests.by_id.values();
+        let mut guests = inner.guests.by_alias.values();
         guests.retain(|guest| guest.user.as_deref() == Some(user));
         for guest in &guests {
             guest.dismiss(inner);
@@ -251,7 +283,8 @@ impl Inner {
     /// Returns the other nodes that this one may ask for something. Guests are not among them.
     pub(crate) fn trusted_peers(&self) -> Vec<crate::PeerInfo> {
         let mut peers = self.peers.list();
-        peers.retain(|peer| peer.id != self.id && self.guest(peer.id).is_none());
+        // A guest has no addresses, even if a node that was dialed has its id.
+        peers.retain(|peer| peer.id != self.id && (self.guest(peer.id).is_none() || !peer.addresses.is_empty()));
         peers
     }
 
@@ -274,24 +307,40 @@ impl Inner {
 
     /// Returns the guest who has sent a hello: an earlier one that shows its token and has the same user, or a new one.
     ///
-    /// Rejects an id that is in use. `is_known` is `true` if the table of peers has another node with that id.
+    /// Rejects an id that is in use. `known` says as what the table of peers has another node with that id.
     pub(crate) fn admit_guest(
         &self,
         hello: &PeerHello,
         user: Option<&Arc<str>>,
-        is_known: bool,
+        known: KnownAs,
     ) -> Result<Arc<Guest>, Reject> {
         let node = hello.node;
         let former = self.guest(hello.node);
-        // A client that does not listen leaves the table of peers with its connection, so its loans are checked, too.
-        if is_known || (former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node))) {
-            return Err(Reject::Unauthorized("the guest has the id of a node that this one knows".into()));
+        let is_server = takes_guests(hello);
+        let is_id_taken = match known {
+            // A member would take its connection as a guest for its link to this node.
+            KnownAs::Member => true,
+            _ if is_server => false,
+            KnownAs::Node => true,
+            // A client that does not listen leaves the table of peers with its connection, so its loans are checked, too.
+            KnownAs::Nothing => former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node)),
+        };
+        if is_id_taken {
+            return Err(Reject::Unauthorized(ID_IS_TAKEN.into()));
         }
         let token = self.token_of_guest(node);
+        let is_other_token = token.is_some() && token != hello.lost_token;
+        // The former guest itself would show no token while it still has its session.
+        if is_server && is_other_token && hello.lost_token.is_some() {
+            return Ok(self.new_guest(node, user.cloned(), GuestKind::Rival));
+        }
         let guest = match former {
-            _ if token.is_some() && token != hello.lost_token => return Err(Reject::Duplicate),
+            _ if is_other_token => return Err(Reject::Duplicate),
             Some(guest) if token.is_some() && guest.user.as_ref() == user => guest,
-            None if !self.lent.has(node) => self.new_guest(node, user.cloned()),
+            // A guest of an earlier release has no token.
+            Some(_) if is_server && token.is_none() => return Ok(self.new_guest(node, user.cloned(), GuestKind::Rival)),
+            None if is_server => self.new_guest(node, user.cloned(), GuestKind::Server),
+            None if !self.lent.has(node) => self.new_guest(node, user.cloned(), GuestKind::Client),
             _ => return Err(Reject::Duplicate),
         };
         *lock(&guest.token) = hello.connection.token;
@@ -299,7 +348,7 @@ impl Inner {
     }
 
     /// Creates a guest with a new alias, and lists it under both its id and that alias.
-    fn new_guest(&self, node: NodeId, user: Option<Arc<str>>) -> Arc<Guest> {
+    fn new_guest(&self, node: NodeId, user: Option<Arc<str>>, kind: GuestKind) -> Arc<Guest> {
         // Derived from the node's random id, so that a simulated run can be repeated.
         let upper_half = u128::from(split_mix(self.mint_call())) << 64;
         let alias = NodeId::from_bits(self.id.to_bits() ^ upper_half ^ 1);
@@ -307,26 +356,41 @@ impl Inner {
             node,
             user,
             alias,
+            key: if kind == GuestKind::Client { node } else { alias },
+            is_rival: kind == GuestKind::Rival,
             id_owner: OnceLock::new(),
             is_alias_used: AtomicBool::new(false),
             token: Mutex::default(),
             has_left: AtomicBool::new(false),
             passes: WeakTable::default(),
         });
-        self.guests.by_id.insert(node, &guest);
+        if guest.is_rival {
+            self.guests.rivals.insert(alias, &guest);
+        } else {
+            self.guests.by_id.insert(node, &guest);
+        }
         self.guests.by_alias.insert(alias, &guest);
         guest
     }
 
-    /// Ends a guest's references and its connection. Returns `false` if no guest has this id.
+    /// Ends the references and the connections of the guests with this id. Returns `false` if there is none.
     pub(crate) fn dismiss_guest(&self, node: NodeId) -> bool {
-        let guest = self.guest(node);
-        if let Some(guest) = &guest {
+        let mut guests = self.rivals_of(node);
+        guests.extend(self.guest(node));
+        for guest in guests.iter().filter(|guest| guest.is_server()) {
+            guest.dismiss(self);
+        }
+        self.dismiss_client(node);
+        !guests.is_empty()
+    }
+
+    /// Dismisses the guest that the tables list under this node id, if there is one.
+    pub(crate) fn dismiss_client(&self, node: NodeId) {
+        if let Some(guest) = self.guest(node).filter(|guest| !guest.is_server()) {
             guest.leave(self);
         }
         if let Some(link) = self.peers.any_link(node).filter(|link| link.guest.is_some()) {
             link.dismiss();
         }
-        guest.is_some()
     }
 }

@@ -86,7 +86,7 @@ impl Node {
     /// Describes a reference that is being encoded, if its actor belongs to a guest.
     pub(crate) fn passed_of_guest(&self, id: &ActorId) -> Option<Passed> {
         let guest = self.guest_at(id.node())?;
-        let keep = KeepAlive::OfGuest(guest.clone(), self.inner.held.get(id));
+        let keep = KeepAlive::OfGuest(guest.clone(), self.inner.held.get(&guest.held_id(id)));
         Some(Passed::Actor { id: self.alias_of(id).unwrap_or(*id), keep: Some(keep) })
     }
 
@@ -193,12 +193,12 @@ fn passed_by_guest(inner: &Inner, guest: &Arc<Guest>, id: &ActorId) -> Option<Op
     if id.node() == inner.id {
         if guest.may_reach(inner, id.instance()) { Some(None) } else { None }
     } else if let Some(route) = inner.extensions.route(id) {
-        let is_lent = || !guest.has_left() && inner.lent.get(guest.node, id).is_some();
+        let is_lent = || !guest.has_left() && inner.lent.get(guest.key, id).is_some();
         if route.is_open_to_guests(id) || is_lent() { Some(None) } else { None }
     } else if id.node() == guest.node {
         Some(Some(guest.clone()))
     } else {
-        let owner = inner.lent.get(guest.node, id)?.into_guest();
+        let owner = inner.lent.get(guest.key, id)?.into_guest();
         // The reference would be equal to one of the next user.
         let is_replaced = owner.as_ref().is_some_and(|owner| owner.is_replaced(inner));
         if guest.has_left() || is_replaced { None } else { Some(owner) }

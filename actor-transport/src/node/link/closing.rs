@@ -120,7 +120,7 @@ impl PeerLink {
         let lost_casts = self.with(|session| {
             // Under the session's lock, so that each request that was sent is older than this event.
             if logins.has_any() && self.side().is_some() && !self.is_closed() {
-                logins.record(|table| table.note_loss(self.peer));
+                logins.record(|table| table.note_loss(self.key()));
             }
             let lost_casts = session.lost_casts(why, self.peer);
             close(session);

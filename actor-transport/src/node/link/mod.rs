@@ -242,7 +242,7 @@ impl PeerLink {
 
     /// Returns `true` if this node has references that the peer has sent, or if a stream is open.
     pub(crate) fn has_references_or_streams(&self) -> bool {
-        !self.inner.held.from(self.peer).is_empty() || self.session.peek(Session::stats).streams > 0
+        !self.inner.held.from(self.key()).is_empty() || self.session.peek(Session::stats).streams > 0
     }
 
     /// Gives the session its connection. Returns `false` if it already has one, or is closed.

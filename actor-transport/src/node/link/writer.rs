@@ -181,7 +181,7 @@ fn is_depended_on(link: &PeerLink) -> bool {
     let inner = &link.inner;
     let is_guest = false;
     // Without an address, this node cannot be reached by a peer that calls it back.
-    let is_called_back = inner.addresses_for(is_guest).is_empty() && inner.lent.has(link.peer());
+    let is_called_back = inner.addresses_for(is_guest).is_empty() && inner.lent.has(link.key());
     // A connection that the program has made is costly to replace, or cannot be replaced at all.
     is_called_back
         || link.made_by() != MadeBy::Node

@@ -196,7 +196,7 @@ impl PeerLink {
     #[cold]
     fn check_earlier(&self, stamp: Stamp) -> Result<(), SystemError> {
         let is_over = self.inner.own_logins.read(|table| {
-            let is_over = table.refuses(self.peer(), stamp);
+            let is_over = table.refuses(self.key(), stamp);
             // Under the table's lock, so that `note_login` finds each request that has passed before it.
             if !is_over {
                 self.oldest_stamp.fetch_min(stamp, Ordering::Relaxed);

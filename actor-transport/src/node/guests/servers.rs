@@ -1,0 +1,81 @@
+//! Guests that take guests themselves, as two servers do that call each other.
+//!
+//! This node may dial such a guest's node, and then has two connections with the same node id at their other ends. Only the one that
+//! it has dialed proves anything. So the guest and the node are two peers: the node's tables list the guest under its alias, which is
+//! its *key*, and its references are not equal to those of the node. Neither peer has to make way for the other.
+//!
+//! Every client of a server knows that server's id. So a guest that has claimed it first must not keep the server out. A later one
+//! is admitted beside it as a *rival*, which cannot come back to its references.
+
+use std::sync::Arc;
+
+use actor_core::{ActorId, NodeId};
+
+use super::Guest;
+use crate::{
+    node::{Inner, Node, PeerLink},
+    protocol::{PeerHello, feature},
+};
+
+/// Returns `true` if the sender of a hello has a listener for guests.
+pub(crate) fn takes_guests(hello: &PeerHello) -> bool {
+    hello.features & feature::TAKES_GUESTS != 0
+}
+
+impl Guest {
+    /// Returns `true` if the guest is a peer of its own beside a node with the same id.
+    pub(crate) fn is_server(&self) -> bool {
+        self.key != self.node
+    }
+
+    /// Returns the id under which this node holds an actor that the guest has lent it.
+    pub(super) fn held_id(&self, id: &ActorId) -> ActorId {
+        if id.node() == self.node { ActorId::new(self.key, id.instance()) } else { *id }
+    }
+}
+
+impl PeerLink {
+    /// Returns the id under which the node's tables list the peer.
+    pub(crate) fn key(&self) -> NodeId {
+        self.guest.as_ref().map_or(self.peer(), |guest| guest.key)
+    }
+
+    /// Returns the id under which this node holds an actor that the peer has named.
+    pub(crate) fn held_id(&self, id: &ActorId) -> ActorId {
+        self.guest.as_ref().map_or(*id, |guest| guest.held_id(id))
+    }
+
+    /// Returns the id by which the peer knows an actor that this node has held.
+    pub(crate) fn sent_id(&self, held: &ActorId) -> ActorId {
+        // Only guests are sent the ids that other guests claim.
+        if self.guest.is_none() {
+            return *held;
+        }
+        match self.inner.guests.by_alias.get(&held.node()) {
+            Some(owner) if owner.is_server() => ActorId::new(owner.node, held.instance()),
+            _ => *held,
+        }
+    }
+}
+
+impl Node {
+    /// Returns the id under which this node holds the actor of a reference with this handle.
+    pub(crate) fn held_id(&self, id: &ActorId) -> ActorId {
+        self.guest_at(id.node()).map_or(*id, |guest| guest.held_id(id))
+    }
+
+    /// Returns what tells a reference with this handle from those that other peers have passed under the same id.
+    pub(crate) fn origin_of(&self, id: &ActorId) -> Option<NodeId> {
+        let guest = self.guest_at(id.node()).filter(|guest| guest.is_server())?;
+        Some(if guest.is_rival { guest.alias } else { guest.node })
+    }
+}
+
+impl Inner {
+    /// Returns the rivals that claim this id.
+    pub(super) fn rivals_of(&self, node: NodeId) -> Vec<Arc<Guest>> {
+        let mut rivals = self.guests.rivals.values();
+        rivals.retain(|rival| rival.node == node);
+        rivals
+    }
+}
