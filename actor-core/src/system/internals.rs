@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::{NodeId, ActorSystem, BoxFuture, Ending, Hold, SystemError};
+use crate::{ActorSystem, BoxFuture, Ending, Hold, NodeId, SystemError};
 
 /// The node's private part of [`ActorSystem`]. A node also keeps a runtime, and shows itself to the watchdog.
 #[doc(hidden)]

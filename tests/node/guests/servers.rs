@@ -74,7 +74,7 @@ async fn a_call_can_come_back_and_has_the_rights_of_a_guest_in_both_directions()
 async fn three_servers_reach_each_other_in_any_order_and_after_any_outage() {
     for seed in 0..30_u64 {
         let network = Network::seeded(seed);
-        network.set_latency(Duration::from_millis(seed % 5));
+        network.latency(Duration::from_millis(seed % 5));
         let servers = [Server::start(&network).await, Server::start(&network).await, Server::start(&network).await];
         let mut state = seed;
         let mut random = |below: u64| {
@@ -208,10 +208,9 @@ async fn a_server_that_is_a_guest_can_be_dialed_at_its_listener_for_peers() {
 
 #[tokio::test(start_paused = true)]
 async fn the_refusal_of_a_known_node_without_guests_names_the_cure() {
-    let network = Network::seeded(1);
-    let server = Server::start(&network).await;
-    let plain = network.node().await;
-    server.node.introduce(plain.id(), plain.addresses());
-    let error = plain.lookup::<Shelf>(server.node.address(), "shop").await.unwrap_err();
+    let server = Node::builder().listen("mem://?").guests().start().await.unwrap();
+    let plain = Node::builder().listen("mem://?").start().await.unwrap();
+    server.introduce(plain.id(), plain.addresses());
+    let error = plain.lookup::<Shelf>(server.address(), "shop").await.unwrap_err();
     assert!(matches!(&error, SystemError::Unauthorized { why } if why.contains("second listener")), "{error}");
 }

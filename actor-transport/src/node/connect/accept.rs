@@ -160,7 +160,9 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<
     let accepted = if terms.standing != Standing::Trusted {
         // A node that is connected already uses that connection. It cannot if this node has dialed it, and is its guest.
         let can_share = |link: Arc<PeerLink>| {
-            !takes_guests(hello) || matches!(link.side(), Some(Side::Acceptor { .. })) || inner.peers.is_member(hello.node)
+            !takes_guests(hello)
+                || matches!(link.side(), Some(Side::Acceptor { .. }))
+                || inner.peers.is_member(hello.node)
         };
         if inner.peers.attached(hello.node).is_some_and(can_share) {
             return Err(Reject::Duplicate);

@@ -338,7 +338,9 @@ impl Inner {
             _ if is_other_token => return Err(Reject::Duplicate),
             Some(guest) if token.is_some() && guest.user.as_ref() == user => guest,
             // A guest of an earlier release has no token.
-            Some(_) if is_server && token.is_none() => return Ok(self.new_guest(node, user.cloned(), GuestKind::Rival)),
+            Some(_) if is_server && token.is_none() => {
+                return Ok(self.new_guest(node, user.cloned(), GuestKind::Rival));
+            }
             None if is_server => self.new_guest(node, user.cloned(), GuestKind::Server),
             None if !self.lent.has(node) => self.new_guest(node, user.cloned(), GuestKind::Client),
             _ => return Err(Reject::Duplicate),
