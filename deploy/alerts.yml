@@ -2,10 +2,11 @@
 groups:
   - name: distributed-actor
     rules:
-      # A variant of `SystemError` is one capitalized word. The errors that methods return themselves raise no alert.
+      # A variant of `SystemError` is one capitalized word. The errors that methods return themselves raise no alert, and neither do
+      # calls whose callers have left, or are sent to another node.
       - alert: CallsFail
         expr: >
-          sum by (job, rpc_method) (rate(rpc_server_call_duration_seconds_count{error_type=~"[A-Z][A-Za-z]*", error_type!="Cancelled"}[5m]))
+          sum by (job, rpc_method) (rate(rpc_server_call_duration_seconds_count{error_type=~"[A-Z][A-Za-z]*", error_type!~"Cancelled|ShuttingDown|WrongNode"}[5m]))
           / sum by (job, rpc_method) (rate(rpc_server_call_duration_seconds_count[5m])) > 0.05
         for: 5m
         labels: { severity: critical }

@@ -242,12 +242,14 @@ async fn report(node: Node, id: NodeId, name: String, questions: Questions) -> N
     match timeout(NODE_TIME_MAX, ask).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => {
-            // Peers outside the cluster also come and go, or are web pages, which cannot be asked.
-            let is_member = node.cluster().view().members().iter().any(|member| member.id() == id);
-            report.private = !is_member || matches!(error, SystemError::Unauthorized { .. });
+            report.private = matches!(error, SystemError::Unauthorized { .. });
             report.error = error.to_string();
         }
         Err(_) => report.error = format!("no answer within {} s", NODE_TIME_MAX.as_secs()),
+    }
+    // Peers outside the cluster come and go, fall asleep, or are web pages, which cannot be asked.
+    if !report.error.is_empty() && node.cluster().view().get(id).is_none() {
+        report.private = true;
     }
     report
 }

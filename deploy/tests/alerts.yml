@@ -8,6 +8,7 @@ tests:
       - { series: 'rpc_server_call_duration_seconds_count{job="shop",rpc_method="Shop/order",error_type="shop::SoldOut"}', values: 0+100x20 }
       - { series: 'rpc_server_call_duration_seconds_count{job="shop",rpc_method="Shop/order",error_type="u32"}', values: 0+100x20 }
       - { series: 'rpc_server_call_duration_seconds_count{job="shop",rpc_method="Shop/order",error_type="Cancelled"}', values: 0+100x20 }
+      - { series: 'rpc_server_call_duration_seconds_count{job="shop",rpc_method="Shop/order",error_type="WrongNode"}', values: 0+100x20 }
       - { series: 'actor_overloaded{instance="north",actor_type="Shop"}', values: 0x20 }
       - { series: 'actor_node_ready{instance="north"}', values: 1x13 0 1x5 }
       - { series: 'actor_replicas_down{instance="north",service="catalog"}', values: 0x13 1 0x5 }

@@ -35,7 +35,7 @@ function problems(cluster) {
 
 /** The methods of which more than one call in twenty fails. Their callers' view counts only if the callees do not report it. */
 function failingMethods(cluster) {
-  const failing = cluster.methods.filter(({ failureRate, recent }) => failureRate !== null && recent.failures >= 5 && recent.failures > recent.calls / 20);
+  const failing = cluster.methods.filter(({ failureRate, recent }) => failureRate !== null && recent.faults >= 5 && recent.faults > recent.calls / 20);
   const isReported = (method) => failing.some((other) => other.side === "callee" && other.actor_type === method.actor_type && other.method === method.method);
   return failing.filter((method) => method.side === "callee" || !isReported(method)).map((method) => {
     const { calls, failures } = method.recent;

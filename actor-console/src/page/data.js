@@ -4,6 +4,8 @@
 const WINDOW = 30;
 /** The points of the charts. */
 const HISTORY = 240;
+/** The errors that calls also have while all is well: their caller has left, or is sent to another node. The others are `faults`. */
+const USUAL = ["Cancelled", "ShuttingDown", "WrongNode"];
 
 export class Cluster {
   /** The reports of the last seconds, oldest first: `{ at, methods, flows, nodes }`. */
@@ -80,11 +82,12 @@ function describe(report) {
     const ended = (own) => (failed.get(methodKey(method)) ?? []).filter((calls) => calls.is_own_error === own);
     const errors = addUp(ended(true).flatMap((calls) => calls.latency.counts));
     const failures = report.diagnosis ? addUp(ended(false).flatMap((calls) => calls.latency.counts)) : method.failures;
+    const usual = addUp(ended(false).filter((calls) => USUAL.includes(calls.error_type)).flatMap((calls) => calls.latency.counts));
     // Refused calls take no time, and would make an overloaded method look fast.
     const refused = addUp(ended(false).map((calls) => calls.latency.counts[0] ?? 0));
     const counts = method.latency.counts.map((many, at) => (at === 0 ? Math.max(0, many - refused) : many));
     // Nodes up to 0.1.6 do not count a refused call as a call.
-    return { ...method, calls: Math.max(method.calls, errors + failures), errors, failures, latency: { ...method.latency, counts } };
+    return { ...method, calls: Math.max(method.calls, errors + failures), errors, failures, faults: failures - usual, latency: { ...method.latency, counts } };
   });
   const ready = Boolean(report.snapshot) && !problems.some((problem) => problem.blocks_readiness);
   return { ...report, ...(report.snapshot ?? {}), methods, problems, stores, ready, label: report.name || report.node.slice(0, 8) };
@@ -98,6 +101,7 @@ const served = (node) => node.methods.reduce((sum, method) => sum + (method.side
 function addMethod(sum, method) {
   sum.calls += method.calls;
   sum.failures += method.failures;
+  sum.faults += method.faults;
   sum.errors += method.errors;
   sum.latency.sum_seconds += method.latency.sum_seconds;
   method.latency.counts.forEach((count, at) => (sum.latency.counts[at] = (sum.latency.counts[at] ?? 0) + count));
@@ -114,7 +118,7 @@ function difference(method, before) {
     counts: method.latency.counts.map((count, at) => Math.max(0, count - (before.latency.counts[at] ?? 0))),
     sum_seconds: Math.max(0, method.latency.sum_seconds - before.latency.sum_seconds),
   };
-  return { ...method, calls: Math.max(0, method.calls - before.calls), failures: Math.max(0, method.failures - before.failures), errors: Math.max(0, method.errors - before.errors), latency };
+  return { ...method, calls: Math.max(0, method.calls - before.calls), failures: Math.max(0, method.failures - before.failures), faults: Math.max(0, method.faults - before.faults), errors: Math.max(0, method.errors - before.errors), latency };
 }
 
 /** The latency that a share of the calls did not exceed, in seconds, or `null` without calls. */
