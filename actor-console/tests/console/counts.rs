@@ -49,13 +49,15 @@ fn a_call_of_an_entity_counts_once_and_its_span_has_the_error_of_the_store() {
                 assert_eq!(order.add("tea".into()).exactly_once().key("first").await, Ok(1));
             }
             assert_eq!(counts(&server), (2, 0));
+            order.add(String::new()).exactly_once().await.unwrap_err();
+            assert_eq!(counts(&server), (3, 1));
             store.set_off(true);
             // The change of the first call is lost, and the second one finds no state.
             for _ in 0..2 {
                 order.add("tea".into()).await.unwrap_err();
             }
-            assert_eq!(counts(&server), (4, 2));
-            assert_eq!(errors(&observer), ["", "", "Storage", "Storage"]);
+            assert_eq!(counts(&server), (5, 3));
+            assert_eq!(errors(&observer), ["", "", "alloc::string::String", "Storage", "Storage"]);
         }
     });
 }

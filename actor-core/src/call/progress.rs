@@ -285,13 +285,13 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
 /// Counts a method's own error.
 #[inline(never)]
-pub(super) fn count_thrown<S: ActorSystem>(callee: Callee<'_, S>, method: &'static MethodInfo, thrown: ErrorType) {
+pub(crate) fn count_thrown<S: ActorSystem>(callee: Callee<'_, S>, method: &'static MethodInfo, thrown: ErrorType) {
     count(callee, method, thrown, &|| format!("an error of type {}", thrown.name()));
 }
 
 /// Counts an error of the system, and returns it. A local call whose method has not begun gets its span here.
 #[inline(never)]
-pub(super) fn counted<S: ActorSystem>(callee: Callee<'_, S>, method: &'static MethodInfo, error: S::Error) -> S::Error {
+pub(crate) fn counted<S: ActorSystem>(callee: Callee<'_, S>, method: &'static MethodInfo, error: S::Error) -> S::Error {
     let converted = system_error(&error);
     if callee.local().is_some() && converted.outcome() == Outcome::NotExecuted {
         note_refusal(callee.system.settings(), method, callee.id, None, &converted);

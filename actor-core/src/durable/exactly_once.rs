@@ -29,6 +29,7 @@ use crate::{
         once::{self, OnceTicket},
         overdue::limit_call,
         parts::CallParts,
+        progress::{count_thrown, counted},
         recorder::Recorder,
         reply_cell::ReplyCell,
         result_to::Receiver,
@@ -303,7 +304,13 @@ async fn repeat_untyped<S: ActorSystem>(
             let mut reply = limit_call(system, header.timeout, call.send(system, id, encoder, attempt, Waker::noop()));
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
-        let Err(error) = ended else { return Ok(()) };
+        let Err(error) = ended else {
+            if let Some(thrown) = repeated.call().result().thrown() {
+                count_thrown(callee, info, thrown);
+            }
+            return Ok(());
+        };
+        let error = counted(callee, info, error);
         if first_run.is_none() && error.outcome() != Outcome::NotExecuted {
             first_run = Some(on_calendar);
             deadline = deadline.min(begun + REPEAT_TIME_MAX);

@@ -7,10 +7,10 @@ use std::{
 };
 
 use actor_core::{
-    NodeId,
     ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, EncodeBuffer,
-    Ending, EntityNames, Header, Hold, Internals, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply,
-    Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
+    Ending, EntityNames, Header, Hold, Internals, LinkSignal, Local, MethodInfo, MethodTypes, NodeId, OnceNumbers,
+    OnceReply, Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal,
+    typed_result,
 };
 use actor_wire::Instant;
 
@@ -21,6 +21,7 @@ use super::{
         any_value::{Encodable, Thrown},
         arguments::{NodeDecoder, NodeEncoder},
         encoded_reply::EncodedReply,
+        failures::OwnCall,
         passing::{for_guest, is_noting, note},
         reply::NodeReply,
         request::Request,
@@ -295,7 +296,7 @@ pub enum NodeHandler {
     /// Keeps the result encoded.
     Encoded(EncodedReply),
     /// Records the result of a post.
-    Recorded(&'static MethodInfo, Arc<OnceReply>),
+    Recorded(&'static MethodInfo, Arc<OnceReply>, Box<OwnCall>),
 }
 
 impl NodeHandler {
@@ -303,7 +304,7 @@ impl NodeHandler {
         match self {
             Self::Peer(reply) => reply.returned(value),
             Self::Encoded(reply) => reply.returned(value),
-            Self::Recorded(method, once) => {
+            Self::Recorded(method, once, _) => {
                 let is_value = true;
                 once.encode(method.name(), is_value, &|out| value.encode(out));
             }
@@ -314,7 +315,8 @@ impl NodeHandler {
         match self {
             Self::Peer(reply) => reply.threw(thrown),
             Self::Encoded(reply) => reply.threw(thrown),
-            Self::Recorded(method, once) => {
+            Self::Recorded(method, once, mut call) => {
+                call.threw(thrown.class);
                 let is_value = false;
                 once.encode(method.name(), is_value, &|out| thrown.encodable.encode(out));
             }
@@ -355,7 +357,10 @@ impl ResultHandler for NodeHandler {
         match self {
             Self::Peer(reply) => reply.on_failure(error),
             Self::Encoded(reply) => reply.on_failure(error),
-            Self::Recorded(_, once) => once.fail(error),
+            Self::Recorded(_, once, mut call) => {
+                call.failed(&error);
+                once.fail(error);
+            }
         }
     }
 
@@ -377,7 +382,7 @@ impl ResultHandler for NodeHandler {
         match self {
             Self::Peer(reply) => reply.call.set_begun(has_begun),
             Self::Encoded(reply) => reply.set_begun(has_begun),
-            Self::Recorded(..) => {}
+            Self::Recorded(_, _, call) => call.set_begun(has_begun),
         }
     }
 }

@@ -120,3 +120,20 @@ fn a_call_that_fails_before_it_is_sent_counts_at_its_caller() {
         assert_eq!(counts(&office.client, Side::Caller, "work"), (1, 1));
     });
 }
+
+#[test]
+fn a_method_that_ends_after_its_deadline_is_a_failure_and_one_without_a_caller_is_none() {
+    isolated_in_virtual_time(async {
+        let observer = Observer::install();
+        let office = Office::start(&observer).await;
+        timeout(ms(100), office.desk.finish(300)).await.unwrap_err();
+        sleep(ms(1000)).await;
+        assert_eq!(counts(&office.server, Side::Callee, "finish"), (1, 0));
+
+        office.desk.finish(300).timeout(ms(100)).await.unwrap_err();
+        sleep(ms(1000)).await;
+        assert_eq!(counts(&office.server, Side::Callee, "finish"), (2, 1));
+        assert_eq!(observer.server_spans()[1].fields.get("error.type"), "Deadline");
+        assert!(observer.warnings()[0].contains("no reply within"));
+    });
+}

@@ -1,6 +1,6 @@
 //! Failing calls have a line in the log, and a healthy server has none.
 
-use distributed_actor::{ActorRef, Node};
+use distributed_actor::{ActorRef, Node, Overflow, SpawnOptions};
 use tokio::time::sleep;
 
 use super::{Desk, Office, TOKEN, ms};
@@ -20,7 +20,9 @@ fn wrong_tokens_have_one_warning_a_minute_that_quotes_none() {
         .await;
         for office in [intercepted, admitted] {
             for second in 0..90 {
-                let desk = office.with_token(&format!("secret-{second}"));
+                let quote = ["", "\""][second % 2];
+                let end = ["\n", "", " "][second % 3];
+                let desk = office.with_token(&format!("{quote}secret-{second}{quote}{end}"));
                 desk.work(0).await.unwrap_err();
                 desk.decline().await.unwrap_err();
                 sleep(ms(1000)).await;
@@ -85,5 +87,22 @@ fn own_errors_dropped_calls_tools_and_a_restart_have_no_warning() {
         };
         let _server = tokio::join!(calls, restart);
         assert_eq!(observer.warnings(), [""; 0]);
+    });
+}
+
+#[test]
+fn messages_that_find_the_mailbox_full_have_a_warning() {
+    isolated_in_virtual_time(async {
+        let observer = Observer::install();
+        let office = Office::start_with(&observer, Desk::default(), |builder| builder).await;
+        let options = SpawnOptions::new().mailbox(2).overflow(Overflow::Reject);
+        office.server.register("small", &office.server.spawn_with(Desk::default(), options)).unwrap();
+        let small: ActorRef<Desk> = office.client.lookup(office.server.address(), "small").await.unwrap();
+        for _ in 0..20 {
+            small.work(100).cast().await.unwrap();
+        }
+        sleep(ms(1000)).await;
+        let warnings = observer.warnings();
+        assert!(warnings.len() == 1 && warnings[0].contains("is full"), "{warnings:?}");
     });
 }

@@ -34,6 +34,11 @@ impl Desk {
         sleep(ms(time)).await;
     }
 
+    #[distributed(complete)]
+    async fn finish(&self, time: u64) {
+        sleep(ms(time)).await;
+    }
+
     #[distributed]
     fn decline(&self) -> Result<(), String> {
         Err("sold out".into())

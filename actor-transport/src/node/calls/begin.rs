@@ -73,7 +73,7 @@ pub(crate) fn begin(link: &Arc<PeerLink>, callee: &CalledMethod, call: ArrivedCa
     match target {
         CallTarget::Actor(actor) => {
             let _calling = note_call(link, info);
-            reply.call.reach_actor(info);
+            reply.call.reach_actor(info, &header);
             let (decoder, handler) =
                 if is_json { json::open(info, body, reply) } else { (decoder(body), reply.into()) };
             actor.serve(info, decoder, handler, Incoming { header, inline, once })

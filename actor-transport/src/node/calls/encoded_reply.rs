@@ -19,7 +19,7 @@ use super::{
     any_value::{Encodable, Thrown},
     encoded::{Encoded, ErrorJudge, ErrorReport},
     error_policy::opaque_text_of,
-    failures::{CallRecord, Served},
+    failures::OwnCall,
     json,
     passing::{ItemBatch, ItemSource, Passed, noting},
     reply::{NodeReply, unanswered},
@@ -44,7 +44,7 @@ pub struct EncodedReply {
     /// Boxed, so that the handler of a peer's call is cheap to move.
     pub(crate) judge: Option<Box<ErrorJudge>>,
     /// Set if the call goes straight to an actor of this node. A reference counts the failures of its calls itself.
-    served: Option<Box<(ActorId, CallRecord)>>,
+    served: Option<Box<OwnCall>>,
 }
 
 /// Where an encoded result goes.
@@ -78,26 +78,21 @@ impl EncodedReply {
 
     /// Notes that the call is passed to an actor of this node, which has to count its failure.
     pub(crate) fn reach_actor(&mut self, actor: ActorId, trace: Option<TraceParent>) {
-        self.served = Some(Box::new((actor, CallRecord::at_actor(&self.inner, self.method, trace))));
+        self.served = Some(OwnCall::new(&self.inner, actor, self.method, trace));
     }
 
     /// Notes whether the method of a call that has waited has begun.
     pub(crate) fn set_begun(&mut self, has_begun: bool) {
         if let Some(ReplyTo::Gateway(reply)) = &mut self.to {
             reply.call.set_begun(has_begun);
-        } else if let Some((record, _)) = self.record() {
-            record.set_begun(has_begun);
+        } else if let Some(call) = &mut self.served {
+            call.set_begun(has_begun);
         }
     }
 
-    fn record(&mut self) -> Option<(&mut CallRecord, Served<'_>)> {
-        let (actor, record) = &mut **self.served.as_mut()?;
-        Some((record, Served { inner: &self.inner, actor: *actor, from: None }))
-    }
-
     fn note_failure(&mut self, error: &SystemError) {
-        if let Some((record, call)) = self.record() {
-            record.failed(call, error);
+        if let Some(call) = &mut self.served {
+            call.failed(error);
         }
     }
 
@@ -163,8 +158,8 @@ impl EncodedReply {
     pub(crate) fn threw(mut self, thrown: Thrown<'_>) {
         if let Some(ReplyTo::Gateway(reply)) = &mut self.to {
             reply.count_thrown(thrown.class);
-        } else if let Some((record, call)) = self.record() {
-            record.threw(call, thrown.class);
+        } else if let Some(call) = &mut self.served {
+            call.threw(thrown.class);
         }
         let error = if self.inner.errors.allows_type(thrown.error.type_id()) {
             self.encode_error(thrown).map_or_else(CallError::System, CallError::Actor)

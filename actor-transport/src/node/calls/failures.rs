@@ -2,11 +2,13 @@
 //!
 //! A cell counts a call and opens its span when the method begins. A call that fails earlier gets both here.
 
+use std::{fmt, sync::Arc, time::Duration};
+
 use actor_core::{
     __macro::MethodParts, __spans::note_refusal, ActorId, CallSide, ErrorType, Header, LogLimit, MethodInfo, OneLine,
     Outcome, SystemError, TraceParent,
 };
-use actor_wire::compat::Refusal;
+use actor_wire::{Instant, compat::Refusal, now};
 
 use super::{
     admission::{BLANK, listed_method},
@@ -19,6 +21,9 @@ use crate::{
 
 const TARGET: &str = "distributed_actor";
 
+/// A shorter credential is no secret, and would be found in the words of any text.
+const SECRET_LENGTH_MIN: usize = 4;
+
 /// Stands for all methods that this program does not have, so that a peer cannot add counters. The name is OpenTelemetry's.
 static OTHER_METHOD: MethodInfo = MethodInfo::new(MethodParts { name: "_OTHER", ..BLANK });
 
@@ -29,17 +34,24 @@ pub(crate) struct CallRecord {
     stage: Stage,
     /// Set only if a subscriber may want the call's span.
     trace: Option<Box<TraceParent>>,
+    /// The deadline and the timeout of a peer's call that has reached its actor.
+    limit: Option<(Instant, Duration)>,
+}
+
+/// The record of a call that this node or its gateway passes to one of the node's actors.
+pub struct OwnCall {
+    inner: Arc<Inner>,
+    actor: ActorId,
+    record: CallRecord,
 }
 
 /// How far a call has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// It has not reached its actor.
+    /// Its method has not begun.
     Arrived,
     /// Its actor has it. The outcome of an error shows whether the method has begun.
     AtActor,
-    /// It was left in the mailbox, or did not get in.
-    Queued,
     Begun,
     /// Its failure was reported, or will be reported elsewhere.
     Reported,
@@ -59,29 +71,30 @@ pub(crate) struct Served<'a> {
 pub(crate) struct FailureLog {
     refused: LogLimit,
     failed: LogLimit,
-    unsent: LogLimit,
+    no_server: LogLimit,
 }
 
 impl CallRecord {
     /// A record that reports nothing.
-    pub(crate) const NONE: Self = Self { method: None, stage: Stage::Reported, trace: None };
+    pub(crate) const NONE: Self = Self { method: None, stage: Stage::Reported, trace: None, limit: None };
 
     /// Creates the record of a peer's request.
     #[inline]
     pub(crate) fn of_peer(inner: &Inner, call: &InboundCall) -> Self {
         let trace = if inner.settings.wants_spans() { trace_of(call) } else { None };
-        Self { method: None, stage: Stage::Arrived, trace }
+        Self { method: None, stage: Stage::Arrived, trace, limit: None }
     }
 
     /// Creates the record of a call that this node passes to one of its actors.
-    pub(crate) fn at_actor(inner: &Inner, method: &'static MethodInfo, trace: Option<TraceParent>) -> Self {
+    fn at_actor(inner: &Inner, method: &'static MethodInfo, trace: Option<TraceParent>) -> Self {
         let trace = if inner.settings.wants_spans() { trace.map(Box::new) } else { None };
-        Self { method: Some(method), stage: Stage::AtActor, trace }
+        Self { method: Some(method), stage: Stage::AtActor, trace, limit: None }
     }
 
     /// Notes that the call is passed to its actor.
     #[inline]
-    pub(crate) fn reach_actor(&mut self, method: &'static MethodInfo) {
+    pub(crate) fn reach_actor(&mut self, method: &'static MethodInfo, header: &Header) {
+        self.limit = header.deadline.map(|deadline| (deadline, header.timeout));
         self.method = Some(method);
         self.stage = Stage::AtActor;
     }
@@ -96,8 +109,14 @@ impl CallRecord {
     /// Notes whether the method of a call that has waited has begun.
     pub(crate) fn set_begun(&mut self, has_begun: bool) {
         if self.stage == Stage::AtActor {
-            self.stage = if has_begun { Stage::Begun } else { Stage::Queued };
+            self.stage = if has_begun { Stage::Begun } else { Stage::Arrived };
         }
+    }
+
+    /// Returns the error that the caller has had, if its deadline has passed. A method may run to its end all the same.
+    pub(crate) fn missed_deadline(&self) -> Option<SystemError> {
+        let (deadline, after) = self.limit?;
+        if now() >= deadline { Some(SystemError::Deadline { after, outcome: Outcome::Unknown }) } else { None }
     }
 
     /// Finds out as which method a peer's request counts. The operations of the node are no calls, and do not count.
@@ -133,9 +152,7 @@ impl CallRecord {
         if !has_begun {
             note_refusal(&call.inner.settings, method, &call.actor, self.trace.as_deref().copied(), error);
         }
-        // An overloaded actor writes lines of its own.
-        let is_logged = stage == Stage::Queued && matches!(error, SystemError::Overloaded { .. });
-        if !is_logged && needs_attention(error) {
+        if needs_attention(error) {
             call.warn(method, has_begun, error);
         }
     }
@@ -145,9 +162,9 @@ impl CallRecord {
     pub(crate) fn refused(&mut self, call: Served<'_>, header: &Header, error: &SystemError) {
         let credential = header.rare.as_ref().and_then(|rare| rare.credential.as_ref());
         let secret = credential.map_or("", |credential| credential.reveal());
-        let hide = |text: &str| text.replace(secret, "<credential>").into();
+        let hide = |text: &str| without(secret, text).into();
         match error {
-            _ if secret.is_empty() || error.retry_after().is_some() => self.failed(call, error),
+            _ if error.retry_after().is_some() => self.failed(call, error),
             SystemError::Unauthorized { why } => self.failed(call, &SystemError::Unauthorized { why: hide(why) }),
             SystemError::Overloaded { what } => self.failed(call, &SystemError::Overloaded { what: hide(what) }),
             _ => self.failed(call, error),
@@ -159,6 +176,19 @@ impl CallRecord {
         let stage = std::mem::replace(&mut self.stage, Stage::Reported);
         if stage == Stage::Reported { None } else { Some((self.method?, stage)) }
     }
+}
+
+/// Removes a secret from a text, also where it is quoted as by `Debug`, or without the white space around it.
+fn without(secret: &str, text: &str) -> String {
+    let escaped = secret.escape_debug().to_string();
+    let trimmed = secret.trim_matches(|character: char| character.is_whitespace() || character == '"');
+    let mut text = text.to_owned();
+    for form in [&escaped, trimmed] {
+        if form.len() >= SECRET_LENGTH_MIN {
+            text = text.replace(form, "<credential>");
+        }
+    }
+    text
 }
 
 #[cold]
@@ -181,6 +211,29 @@ fn needs_attention(error: &SystemError) -> bool {
     )
 }
 
+impl OwnCall {
+    pub(crate) fn new(
+        inner: &Arc<Inner>,
+        actor: ActorId,
+        method: &'static MethodInfo,
+        trace: Option<TraceParent>,
+    ) -> Box<Self> {
+        Box::new(Self { inner: inner.clone(), actor, record: CallRecord::at_actor(inner, method, trace) })
+    }
+
+    pub(crate) fn set_begun(&mut self, has_begun: bool) {
+        self.record.set_begun(has_begun);
+    }
+
+    pub(crate) fn threw(&mut self, class: ErrorType) {
+        self.record.threw(Served { inner: &self.inner, actor: self.actor, from: None }, class);
+    }
+
+    pub(crate) fn failed(&mut self, error: &SystemError) {
+        self.record.failed(Served { inner: &self.inner, actor: self.actor, from: None }, error);
+    }
+}
+
 impl<'a> Served<'a> {
     /// Describes a peer's call of the actor with this number.
     pub(crate) fn of_peer(link: &'a PeerLink, instance: u64) -> Self {
@@ -201,13 +254,18 @@ impl<'a> Served<'a> {
         let limit = if has_begun { &log.failed } else { &log.refused };
         let is_rate_limit = error.retry_after().is_some();
         let Some(line) = limit.admit((ErrorType::of(error).name(), is_rate_limit)) else { return };
+        let cause: &dyn fmt::Display = match error {
+            // The reason may quote an argument.
+            SystemError::BadArguments { .. } => &"its arguments could not be decoded; the caller's error says why",
+            error => error,
+        };
         let identity = self.from.and_then(|link| link.identity.get());
         tracing::warn!(
             target: TARGET,
             method = method.name(),
             actor = %self.actor,
             remote = identity.map(|peer| tracing::field::display(OneLine(peer.remote()))),
-            error = %OneLine(error),
+            error = %OneLine(cause),
             skipped = line.skipped,
             "a call {}",
             if has_begun { "has failed" } else { "was refused" }
@@ -218,17 +276,22 @@ impl<'a> Served<'a> {
 /// Reports a peer's request that gets no answer from a `NodeReply`.
 #[cold]
 pub(crate) fn report_dropped(link: &PeerLink, instance: u64, called: &RemoteMethod, error: &SystemError) {
-    let mut record = CallRecord { method: None, stage: Stage::Arrived, trace: None };
+    let mut record = CallRecord { stage: Stage::Arrived, ..CallRecord::NONE };
     record.identify(instance, called);
     record.failed(Served::of_peer(link, instance), error);
 }
 
 impl FailureLog {
     /// Writes a warning if a call of this node has found no server, which therefore cannot report it.
-    pub(crate) fn note_unsent(&self, method: &'static MethodInfo, error: &SystemError) {
-        if matches!(error, SystemError::Connect { .. } | SystemError::UnknownName { .. })
-            && let Some(line) = self.unsent.admit(ErrorType::of(error).name())
-        {
+    pub(crate) fn note_no_server(&self, method: &'static MethodInfo, error: &SystemError) {
+        let is_unseen = matches!(
+            error,
+            SystemError::Connect { .. }
+                | SystemError::UnknownName { .. }
+                | SystemError::WrongType { .. }
+                | SystemError::WrongNode { .. }
+        );
+        if is_unseen && let Some(line) = self.no_server.admit(ErrorType::of(error).name()) {
             let error = OneLine(error);
             tracing::warn!(target: TARGET, method = method.name(), %error, skipped = line.skipped, "a call has found no server");
         }

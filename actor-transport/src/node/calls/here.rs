@@ -18,6 +18,7 @@ use super::{
     arguments::NodeDecoder,
     encoded::Encoded,
     encoded_reply::{EncodedReply, EncodedResult, ReplyTo},
+    failures::OwnCall,
     request::Request,
     send::{Reply, Replying},
 };
@@ -42,7 +43,8 @@ pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemE
             && actor.is_stored()
         {
             let (once, result) = stored_reply(id);
-            let handler = NodeHandler::Recorded(method, once.clone());
+            let handler =
+                NodeHandler::Recorded(method, once.clone(), OwnCall::new(&inner, target, method, header.trace()));
             actor.serve(method, decoder, handler, Incoming { header, inline: false, once: Some(once) });
             return await_result(&inner, &times, result).await;
         }

@@ -220,14 +220,17 @@ impl NodeReply {
                 let (reads, limit) =
                     self.link.session.peek(|session| (session.reads(), session.agreed().message_length_max));
                 body.fit(reads, limit);
-                return once.record(!thrown, &std::mem::take(body).into_bytes());
+                once.record(!thrown, &std::mem::take(body).into_bytes());
+                return self.note_if_late();
             }
             InboundKind::Cast(_) => return,
         };
         self.link.no_longer_running(key);
         let is_slow_to_drop = body.has_many_parts();
         let mut failure = None;
+        let mut is_wanted = true;
         let is_taken = self.link.with_reply(|session| {
+            is_wanted = session.is_wanted(key);
             body.fit(session.reads(), session.agreed().message_length_max);
             let length = body.len() as u64;
             let limit = self.link.room_for_reply(session, body.len());
@@ -251,7 +254,18 @@ impl NodeReply {
             note_unsent(error);
             self.note_failure(error);
         }
+        if !is_wanted {
+            self.note_if_late();
+        }
         self.report(failure.as_ref().map_or(Ok(thrown), Err));
+    }
+
+    /// Reports a call whose method has returned after its deadline.
+    fn note_if_late(&mut self) {
+        if let Some(error) = self.call.missed_deadline() {
+            note_unsent(&error);
+            self.note_failure(&error);
+        }
     }
 
     #[cold]

@@ -396,7 +396,7 @@ pub(crate) fn count_failed_call(inner: &Inner, method: &'static MethodInfo, head
     let elapsed = now().saturating_duration_since(header.end().checked_sub(header.timeout).unwrap_or_else(now));
     inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
     inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of(error), elapsed);
-    inner.failure_log.note_unsent(method, error);
+    inner.failure_log.note_no_server(method, error);
 }
 
 /// Adds the method's name to an error. The protocol does not always know it.
