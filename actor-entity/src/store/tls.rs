@@ -10,7 +10,7 @@ use rustls::{
         verify_server_cert_signed_by_trust_anchor, verify_server_name,
     },
     crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, ServerName, UnixTime},
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime},
     server::ParsedCertificate,
     sign::{CertifiedKey, SingleCertAndKey},
 };
@@ -74,8 +74,9 @@ pub(crate) fn server_name(host: &str) -> Result<ServerName<'static>, StoreError>
 
 fn identity(chain: &Pem, key: &Pem, provider: &CryptoProvider) -> Result<SingleCertAndKey, StoreError> {
     let unusable = |why: &dyn fmt::Display| key.unusable("private key", why);
-    let der = pem::private_key(&key.read("private key")?).map_err(|error| unusable(&error))?;
-    let signer = provider.key_provider.load_private_key(der).map_err(|error| unusable(&error))?;
+    let der: PrivateKeyDer<'_> = pem::private_key(&key.read("private key")?).map_err(|error| unusable(&error))?;
+    let signer = provider.key_provider.load_private_key(der.clone_key());
+    let signer = signer.map_err(|error| unusable(&pem::unusable_key(der.secret_der(), &error)))?;
     let identity = CertifiedKey::new(chain.certificates("client certificate")?, signer);
     // Other errors are left to the server, which may accept a certificate that rustls cannot parse (X.509 version 1).
     if identity.keys_match() == Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) {

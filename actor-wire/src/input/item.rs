@@ -19,6 +19,9 @@ const PKCS_12: Kind = Kind::Unsupported("PKCS #12 (convert it with `openssl pkcs
 const WITH_TRUST: Kind = Kind::Unsupported("a TRUSTED CERTIFICATE with trust settings, which are not supported");
 const REQUEST: Kind = Kind::Other("a certificate request");
 
+pub(super) const STILL_ENCODED: &str =
+    "base64 without a BEGIN line, as `kubectl` prints a secret; decode it with `base64 -d`";
+
 /// The reason why a file is refused. No variant can hold a part of the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants")]
@@ -29,6 +32,8 @@ pub enum PemError {
     NoEnd { line: usize },
     #[error("line {line} is part of a block whose BEGIN line is missing or damaged")]
     NoBegin { line: usize },
+    #[error("it has {STILL_ENCODED}")]
+    StillEncoded,
     #[error("the block that begins in line {line} is damaged")]
     Damaged { line: usize },
     #[error("it has DER that is truncated or damaged")]

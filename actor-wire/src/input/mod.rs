@@ -5,6 +5,8 @@
 #[cfg(feature = "pem")]
 mod item;
 #[cfg(feature = "pem")]
+mod key;
+#[cfg(feature = "pem")]
 pub mod pem;
 #[cfg(feature = "pem")]
 mod scan;

@@ -2,10 +2,13 @@
 //!
 //! The results are generic, so that callers get the types of rustls, and this crate need not wait for its build.
 
-pub use super::item::{PemError, fields};
 use super::{
-    item::{Item, Kind},
-    scan::items,
+    item::{Item, Kind, STILL_ENCODED},
+    scan::{is_still_encoded, items},
+};
+pub use super::{
+    item::{PemError, fields},
+    key::unusable_key,
 };
 
 /// Returns all certificates of a file, in its order. The file may also contain keys and lists.
@@ -73,6 +76,7 @@ fn missing(file: &[u8], wanted: Kind, others: &[Kind]) -> PemError {
     let found = match others.first() {
         Some(other) => other.name(),
         None if file.trim_ascii().is_empty() => "an empty text",
+        None if is_still_encoded(file) => STILL_ENCODED,
         None => "neither PEM nor DER",
     };
     PemError::Missing { wanted: wanted.name(), found }

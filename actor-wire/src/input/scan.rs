@@ -12,6 +12,8 @@ use super::{
 const DASHES: &str = "-----";
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
+/// [`BEGIN`] in base64, which depends on its position within a group of three bytes.
+const ENCODED_BEGINS: [&str; 3] = ["LS0tLS1CRUdJ", "LS0tQkVHSU4g", "LS0tLUJFR0lO"];
 const COMMENT_SIGNS: [char; 3] = ['#', ';', '/'];
 
 /// A longer word is taken for base64.
@@ -23,8 +25,18 @@ const NAME_IN_DER: &str = "\x06\x03\x55";
 /// Returns the items of a file. If it is damaged, the error follows those that come before the damage.
 pub(super) fn items(file: &[u8]) -> impl Iterator<Item = Result<Item, PemError>> {
     let mut scanner = Scanner { items: Vec::new(), place: Place::Outside, line: 1, follows_data: false };
-    let error = scanner.read(file).err();
+    let error = match scanner.read(file) {
+        Err(PemError::NoBegin { .. }) if is_still_encoded(file) => Some(PemError::StillEncoded),
+        read => read.err(),
+    };
     scanner.items.into_iter().map(Ok).chain(error.map(Err))
+}
+
+/// Returns `true` if a file has PEM in base64, or nothing but one encoded value.
+pub(super) fn is_still_encoded(file: &[u8]) -> bool {
+    // Without line breaks, and without the zeros of UTF-16.
+    let text: String = file.iter().copied().filter(u8::is_ascii_graphic).map(char::from).collect();
+    ENCODED_BEGINS.iter().any(|begin| text.contains(begin)) || (is_data(&text) && is_key_material(&text))
 }
 
 struct Scanner {
