@@ -9,6 +9,7 @@ use super::{
         Announced, Greeting, HELLO_LENGTH_MAX, HelloConfig, MAGIC, PeerHello, Reject, VERSIONS, VersionRange, in_words,
         write_challenge, write_hello, write_proof, write_reject, write_token_answer, write_token_question,
     },
+    other_protocols::{is_proxy_header, likely_cause},
     secret::{PROOF_LENGTH, Role},
     wire::{Malformed, Reader},
 };
@@ -131,7 +132,7 @@ impl Agreed {
 #[non_exhaustive]
 pub enum HandshakeError {
     /// The peer does not speak this protocol. No answer was sent.
-    #[error("the peer does not speak this protocol: it began with `{}`", .start.escape_ascii())]
+    #[error("the peer does not speak this protocol: it began with `{}`{}", .start.escape_ascii(), likely_cause(.start))]
     WrongMagic {
         /// The first bytes that the peer sent.
         start: Vec<u8>,
@@ -193,6 +194,15 @@ pub enum HandshakeError {
     /// received after the end.
     #[error("the handshake is not at this step")]
     OutOfOrder,
+}
+
+impl HandshakeError {
+    /// Returns `true` if the connection has begun with a header of the PROXY protocol.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_proxy_protocol(&self) -> bool {
+        matches!(self, Self::WrongMagic { start } if is_proxy_header(start))
+    }
 }
 
 impl Handshake {
@@ -359,9 +369,7 @@ impl Handshake {
             Greeting::Reject(reject) => Ok(Some(Progress::Rejected(reject))),
             Greeting::Challenge { nonce, proof } if needs_proof => {
                 let secret = self.own.secret.as_ref().ok_or(HandshakeError::NoSecret)?;
-                if !secret.is_proof(&proof, Role::Acceptor, &own_hello, &nonce) {
-                    return Err(HandshakeError::SecretDiffers);
-                }
+                let secret = secret.as_proven(&proof, &own_hello, &nonce).ok_or(HandshakeError::SecretDiffers)?;
                 self.transmit = Some(write_proof(&secret.prove(Role::Dialer, &own_hello, &nonce)).into());
                 self.state = HandshakeState::Dialing { hello: own_hello, proved: true };
                 Ok(None)

@@ -39,6 +39,7 @@ mod lanes;
 pub mod limits;
 mod loopback;
 mod methods;
+mod other_protocols;
 mod output;
 mod pacer;
 mod passing;

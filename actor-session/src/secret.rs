@@ -15,6 +15,8 @@ mod proving {
         key: [u8; 32],
         nonce: [u8; 32],
         binding: Option<[u8; 32]>,
+        /// `true` if the acceptor may lack the binding.
+        allows_unbound: bool,
     }
 
     impl Secret {
@@ -24,7 +26,27 @@ mod proving {
         /// connection to, if it has one.
         #[must_use]
         pub fn new(key: [u8; 32], nonce: [u8; 32], binding: Option<[u8; 32]>) -> Self {
-            Self { key, nonce, binding }
+            Self { key, nonce, binding, allows_unbound: false }
+        }
+
+        /// Lets a dialer do without the binding if the acceptor does, because a proxy has ended TLS in front of it.
+        #[doc(hidden)]
+        #[must_use]
+        pub fn allow_unbound(self) -> Self {
+            Self { allows_unbound: true, ..self }
+        }
+
+        /// Returns the secret as an acceptor has proven it, with or without the binding. `None` if the proof is wrong.
+        pub(crate) fn as_proven(&self, proof: &[u8; PROOF_LENGTH], hello: &[u8], nonce: &[u8; 32]) -> Option<Self> {
+            if self.is_proof(proof, Role::Acceptor, hello, nonce) {
+                return Some(self.clone());
+            }
+            let unbound = Self { binding: None, ..self.clone() };
+            if self.allows_unbound && unbound.is_proof(proof, Role::Acceptor, hello, nonce) {
+                Some(unbound)
+            } else {
+                None
+            }
         }
 
         pub(crate) fn nonce(&self) -> &[u8; 32] {
@@ -86,6 +108,10 @@ pub enum Secret {}
 #[cfg(not(feature = "proofs"))]
 impl Secret {
     pub(crate) fn nonce(&self) -> &[u8; 32] {
+        match *self {}
+    }
+
+    pub(crate) fn as_proven(&self, _: &[u8; PROOF_LENGTH], _: &[u8], _: &[u8; 32]) -> Option<Self> {
         match *self {}
     }
 
