@@ -98,9 +98,10 @@ pub mod __private {
         },
         node::intercept::entry::LetIn,
         transport::{
-            connection::{Carries, Proven},
+            connection::{Carries, Proven, TlsProxy},
             messages::next_message,
             open_files::{FileUser, warn_of_few_files},
+            opening::Opening,
             stream::{Halves, stream_halves},
         },
     };

@@ -45,6 +45,17 @@ pub struct Proven {
     pub channel_binding: Option<[u8; 32]>,
 }
 
+/// Whether a proxy may end TLS between a dialer and its peer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TlsProxy {
+    /// The transport has no option for that.
+    Unsupported,
+    /// The transport has an option for that, which is not set.
+    Forbidden,
+    /// The certificate and the channel binding may be the proxy's.
+    Allowed,
+}
+
 /// How a connection carries frames.
 #[derive(Debug, Clone, Copy)]
 pub struct Carries {
@@ -58,12 +69,20 @@ pub struct Carries {
     pub process: Option<PeerProcess>,
     /// If the peer confirms these ports in the handshake, frames have no checksum after all.
     pub loopback: Option<LoopbackPorts>,
+    /// Whether the certificate may be that of a proxy.
+    pub tls_proxy: TlsProxy,
 }
 
 impl Carries {
     /// One stream, on which no bit can change.
-    pub const INTACT: Self =
-        Self { checksum: false, bulk_streams: 0, has_costly_writes: false, process: None, loopback: None };
+    pub const INTACT: Self = Self {
+        checksum: false,
+        bulk_streams: 0,
+        has_costly_writes: false,
+        process: None,
+        loopback: None,
+        tls_proxy: TlsProxy::Unsupported,
+    };
 
     pub(crate) fn of(connection: &dyn Connection) -> Self {
         Self {
@@ -72,6 +91,7 @@ impl Carries {
             has_costly_writes: connection.has_costly_writes(),
             process: connection.process(),
             loopback: connection.loopback(),
+            tls_proxy: connection.tls_proxy(),
         }
     }
 
@@ -154,6 +174,10 @@ impl Connection for StagedConnection {
 
     fn loopback(&self) -> Option<LoopbackPorts> {
         self.carries.loopback
+    }
+
+    fn tls_proxy(&self) -> TlsProxy {
+        self.carries.tls_proxy
     }
 
     fn split(self: Box<Self>) -> Halves {

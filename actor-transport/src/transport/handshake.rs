@@ -5,7 +5,7 @@ use async_trait::async_trait;
 
 use super::{
     Connection, Proof, TransportError,
-    connection::Proven,
+    connection::{Proven, TlsProxy},
     stream::{Halves, no_halves},
 };
 
@@ -107,6 +107,13 @@ impl Connection for WrappedConnection {
 
     fn process(&self) -> Option<PeerProcess> {
         self.connection.as_ref()?.process()
+    }
+
+    fn tls_proxy(&self) -> TlsProxy {
+        match (&self.connection, &self.proven) {
+            (Some(connection), None) => connection.tls_proxy(),
+            _ => TlsProxy::Unsupported,
+        }
     }
 
     fn split(self: Box<Self>) -> Halves {

@@ -11,6 +11,7 @@ mod handshake;
 pub(crate) mod messages;
 pub(crate) mod names;
 pub(crate) mod open_files;
+pub(crate) mod opening;
 mod proof;
 mod refusal;
 pub(crate) mod sockets;
@@ -241,6 +242,12 @@ pub trait Connection: Send + 'static {
     #[doc(hidden)]
     fn loopback(&self) -> Option<actor_session::LoopbackPorts> {
         None
+    }
+
+    /// Returns whether the certificate of a dialed connection may be that of a proxy.
+    #[doc(hidden)]
+    fn tls_proxy(&self) -> connection::TlsProxy {
+        connection::TlsProxy::Unsupported
     }
 
     /// Splits the connection into its two halves, for two tasks.

@@ -18,7 +18,8 @@ pub enum Proof {
         /// `true` if the relaying nodes use certificates.
         has_certificates: bool,
     },
-    /// The transport asks for certificates but accepts peers without one, and this peer has shown none.
+    /// The transport asks for certificates but accepts peers without one, and this peer has shown none. Or the peer is a
+    /// server behind a proxy that ends TLS.
     #[cfg(feature = "proofs")]
     Anonymous,
     /// A trusted certificate, whose private key the peer holds.

@@ -2,7 +2,7 @@
 
 /// The reason why a certificate was refused, as reported by the side that checked it.
 ///
-/// TLS tells the other side less: there, `NotYetValid` arrives as [`Expired`](Self::Expired), and `WrongName` as
+/// TLS tells the other side less: there, `NotYetValid` arrives as [`Expired`](Self::Expired), and `WrongName` and `OfAuthority` as
 /// [`BadCertificate`](Self::BadCertificate).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
@@ -36,7 +36,16 @@ pub enum Refusal {
     /// The certificate cannot be read, has an invalid signature, or breaks a rule that has no variant of its own.
     #[error("the certificate is not acceptable")]
     BadCertificate,
-    /// The two sides have no protocol in common: one of them is not a node.
-    #[error("the two sides have no protocol in common")]
+    /// The two sides have no protocol in common: one of them is not a node, or is a proxy without TLS 1.3.
+    #[error(
+        "the two sides have no protocol in common; one may be a proxy with only TLS 1.2 (nodes need TLS 1.3) or with \
+         an unsupported key, or they use different schemes"
+    )]
     NoCommonProtocol,
+    /// The certificate is that of an authority, which may only issue others.
+    #[error(
+        "the certificate is an authority's (CA:TRUE), and a node needs one that is not; with `openssl req -x509`, pass \
+         `-addext basicConstraints=critical,CA:FALSE`"
+    )]
+    OfAuthority,
 }

@@ -1,6 +1,13 @@
 //! Connects to a host that has several IP addresses.
 
-use std::{fmt, future::poll_fn, net::SocketAddr, sync::Arc, task::Poll, time::Duration};
+use std::{
+    fmt,
+    future::poll_fn,
+    net::SocketAddr,
+    sync::{Arc, OnceLock},
+    task::Poll,
+    time::Duration,
+};
 
 use actor_wire::runtime::timeout;
 
@@ -15,11 +22,13 @@ pub(crate) type IsExpected = Arc<dyn Fn(&str) -> bool + Send + Sync>;
 pub struct DialTarget {
     socket: SocketAddr,
     is_expected: Option<IsExpected>,
+    /// Why the certificate was refused. A `Refusal` has no room for a text.
+    refusal_detail: Arc<OnceLock<String>>,
 }
 
 impl DialTarget {
     pub(crate) fn new(socket: SocketAddr, is_expected: Option<IsExpected>) -> Self {
-        Self { socket, is_expected }
+        Self { socket, is_expected, refusal_detail: Arc::default() }
     }
 
     /// Returns the IP address and port to connect to.
@@ -35,6 +44,16 @@ impl DialTarget {
     #[must_use]
     pub fn accepts(&self, name: &str) -> bool {
         self.is_expected.as_ref().is_some_and(|is_expected| is_expected(name))
+    }
+
+    /// Adds a detail to the error of this dial, whose certificate is being refused.
+    #[doc(hidden)]
+    pub fn explain_refusal(&self, detail: String) {
+        let _ = self.refusal_detail.set(detail);
+    }
+
+    pub(crate) fn refusal_detail(&self) -> Option<&str> {
+        self.refusal_detail.get().map(String::as_str)
     }
 }
 

@@ -67,7 +67,9 @@ impl Connector {
         if let Some(key) = self.shared_secret {
             let mut nonce = [0; 32];
             getrandom::fill(&mut nonce).map_err(|error| TransportError::Other(format!("no random bits: {error}")))?;
-            return Ok(Some(Secret::new(key, nonce, connection.channel_binding())));
+            let secret = Secret::new(key, nonce, connection.channel_binding());
+            let allows_proxy = connection.tls_proxy() == crate::transport::connection::TlsProxy::Allowed;
+            return Ok(Some(if allows_proxy { secret.allow_unbound() } else { secret }));
         }
         #[cfg(not(feature = "proofs"))]
         let _ = (connection, self.shared_secret);
@@ -78,8 +80,9 @@ impl Connector {
     pub(crate) fn refused(&self, remote: &str, reason: RefusedReason) {
         let from = OneLine(remote);
         let why = OneLine(&reason);
-        let needs_operator =
-            reason.is_about_identity() || reason == RefusedReason::Rejected(Reject::TooManyConnections);
+        let needs_operator = reason.is_about_identity()
+            || reason == RefusedReason::Rejected(Reject::TooManyConnections)
+            || matches!(&reason, RefusedReason::Handshake(error) if error.is_proxy_protocol());
         let warning = if needs_operator { self.lines.admit(reason.to_string()) } else { None };
         match warning {
             Some(line) => {

@@ -455,7 +455,9 @@ async fn try_sockets(
         let socket = if address.is_numeric() { None } else { target.as_ref().map(DialTarget::socket) };
         let attempt: Connecting<'_> = Box::pin(async move {
             let connection = match &target {
-                Some(target) => transport.connect_to(address, target).await?,
+                Some(target) => {
+                    transport.connect_to(address, target).await.map_err(|error| Failure::of_dial(error, target))?
+                }
                 None => transport.connect(address).await?,
             };
             shake_hands(inner, connection, expected, sessions, Terms::default()).await

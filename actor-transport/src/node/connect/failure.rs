@@ -2,13 +2,13 @@
 
 use std::io;
 
-use actor_core::{NodeId, SystemError};
+use actor_core::{NodeId, OneLine, SystemError};
 
 use super::refused::RefusedReason;
 use crate::{
     Address,
     protocol::{HandshakeError, Reject},
-    transport::TransportError,
+    transport::{DialTarget, TransportError},
 };
 
 /// The reason why a connection could not be made.
@@ -29,6 +29,14 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    /// Converts the error of a transport that has dialed `target`.
+    pub(super) fn of_dial(error: TransportError, target: &DialTarget) -> Self {
+        match (Self::from(error), target.refusal_detail()) {
+            (Self::Refused(why), Some(detail)) => Self::Refused(format!("{why} ({})", OneLine(detail))),
+            (failure, _) => failure,
+        }
+    }
+
     /// Hides the query and the login of the dialed address, which a user's transport may quote.
     pub(super) fn without_secrets_of(mut self, address: &Address) -> Self {
         if let Self::Refused(why) | Self::Denied(why) | Self::Gone(why) | Self::Address(why) | Self::Other(why) =

@@ -1,6 +1,6 @@
 //! Performs the handshake of a connection that this node has made.
 
-use std::{collections::VecDeque, future::poll_fn, pin::pin, sync::Arc};
+use std::{collections::VecDeque, fmt::Display, future::poll_fn, io::ErrorKind, net::IpAddr, pin::pin, sync::Arc};
 
 use actor_core::NodeId;
 use actor_wire::{now, now_or_never};
@@ -10,9 +10,9 @@ use super::{
     announced::retain_meaningful,
     crossing::OpenHello,
     failure::Failure,
-    identity::check,
     refused::RefusedReason,
     terms::{MadeBy, Side, Terms},
+    tls_proxy::{Server, dismiss_stand_in, explain_identity, explain_secret},
     tokens::OwnToken,
 };
 use crate::{
@@ -30,11 +30,15 @@ use crate::{
 pub(super) const NO_NODE: NodeId = NodeId::from_bits(0);
 /// Maximum number of reads that are dropped before a hello. The next attempt drops more.
 const LEFTOVER_READS_MAX: usize = 128;
+/// Why an unencrypted port may close a connection without an answer to the hello.
+const CAUSES_OF_NO_ANSWER: &str =
+    "; the port may expect TLS or a WebSocket, or a proxy may have no server or use the PROXY protocol";
 
 /// A connection whose handshake has succeeded.
 pub(crate) struct Connected {
     pub(crate) agreed: Agreed,
     proof: Proof,
+    server: Server,
     remote: String,
     carries: Carries,
     receiver: Box<dyn Receiver>,
@@ -51,6 +55,7 @@ impl Connected {
     pub(super) fn hello(&self) -> PeerHello {
         let mut hello = self.agreed.peer().clone();
         retain_meaningful(&mut hello.addresses, &self.remote, &self.proof);
+        self.server.restrict(&mut hello);
         // Dialing one of these addresses would bypass the closure's proxy or login.
         if self.terms.made_by == MadeBy::Closure {
             hello.addresses.clear();
@@ -123,16 +128,28 @@ pub(super) async fn shake_hands(
     loop {
         // Look for an answer even if sending failed: an acceptor that refuses this node may say why without reading.
         let sent = send(&mut handshake, &mut *sender).await;
-        if receive(&mut *receiver, &mut rest).await? == 0 {
-            sent?;
-            return Err(Failure::Other(CloseReason::EndOfStream.to_string()));
-        }
+        match receive(&mut *receiver, &mut rest).await {
+            Ok(0) => {
+                sent?;
+                return Err(no_answer(&CloseReason::EndOfStream, &remote, &proof));
+            }
+            Err(TransportError::Io(error)) if error.kind() == ErrorKind::ConnectionReset => {
+                return Err(no_answer(&error, &remote, &proof));
+            }
+            received => received?,
+        };
         match handshake.receive(&mut rest) {
             Ok(Some(Progress::Accepted(agreed))) => {
-                if let Err(reject) = check(&proof, agreed.peer()) {
-                    say_goodbye(inner, agreed, carries, &mut *sender, &reject).await;
-                    return Err(RefusedReason::Rejected(reject).into());
-                }
+                let server = match Server::check(inner, &proof, agreed.peer(), carries.tls_proxy) {
+                    Ok(server) => server,
+                    Err(reject) => {
+                        let explained = explain_identity(agreed.peer(), carries.tls_proxy);
+                        say_goodbye(inner, agreed, carries, &mut *sender, &reject).await;
+                        return Err(explained.unwrap_or_else(|| RefusedReason::Rejected(reject).into()));
+                    }
+                };
+                let proof = server.proof(proof);
+                dismiss_stand_in(inner, &proof, agreed.peer());
                 terms.side = match agreed.peer().connection.user {
                     None => Side::Uninformed,
                     Some(NO_USER) => Side::Dialer,
@@ -141,6 +158,7 @@ pub(super) async fn shake_hands(
                 return Ok(Connected {
                     agreed,
                     proof,
+                    server,
                     remote,
                     carries,
                     receiver,
@@ -156,10 +174,18 @@ pub(super) async fn shake_hands(
             Err(error) => {
                 // Tell the acceptor, if it still reads.
                 let _ = send(&mut handshake, &mut *sender).await;
-                return Err(RefusedReason::Handshake(error).into());
+                let explained = explain_secret(&error, carries.tls_proxy);
+                return Err(explained.unwrap_or_else(|| RefusedReason::Handshake(error).into()));
             }
         }
     }
+}
+
+/// Returns the failure of a connection that the peer has ended before its answer.
+fn no_answer(why: &dyn Display, remote: &str, proof: &Proof) -> Failure {
+    let is_plain_port = *proof == Proof::None && remote.parse::<IpAddr>().is_ok();
+    let causes = if is_plain_port { CAUSES_OF_NO_ANSWER } else { "" };
+    Failure::Other(format!("{why}{causes}"))
 }
 
 /// Drops unread bytes of a serial line. Otherwise each hello could get the answer to the one before it.

@@ -110,6 +110,8 @@ pub(super) struct KnownNode {
     pub(super) forget_at: Option<Instant>,
     /// `true` for a member of the cluster. The pauses between attempts to reach it stay short.
     pub(super) is_member: bool,
+    /// `true` once a certificate has proven the peer's id. No server behind a proxy can claim that id then.
+    pub(super) is_proven: bool,
     pub(super) replaced_by: Option<NodeId>,
     /// Number of sessions with the peer so far. Tells a dial that crossed this node's own from one after a lost
     /// connection.

@@ -23,6 +23,7 @@ pub(crate) mod peers;
 pub(crate) mod refused;
 pub(crate) mod resolver;
 pub(crate) mod terms;
+mod tls_proxy;
 pub(crate) mod tokens;
 pub(crate) mod transports;
 pub(crate) mod trust;

@@ -438,6 +438,17 @@ impl Peers {
         lock(&self.table).retain(|id, peer| *id != node || !peer.is_unused() || !peer.addresses.is_empty());
     }
 
+    /// Records that a certificate has proven the id of a peer.
+    pub(crate) fn set_proven(&self, node: NodeId) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.is_proven = true;
+        }
+    }
+
+    pub(super) fn is_proven(&self, node: NodeId) -> bool {
+        lock(&self.table).peers.get(&node).is_some_and(|peer| peer.is_proven)
+    }
+
     /// Records whether the node is a member of the cluster.
     pub(crate) fn set_member(&self, node: NodeId, is_member: bool) {
         let mut table = lock(&self.table);

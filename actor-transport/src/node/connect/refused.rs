@@ -92,6 +92,13 @@ impl RefusedReason {
 
 impl From<TransportError> for RefusedReason {
     fn from(error: TransportError) -> Self {
+        // The PROXY protocol breaks each connection, so the node has to recognize it on all transports, and warn.
+        if let TransportError::Io(error) = &error
+            && let Some(error) = error.get_ref().and_then(|source| source.downcast_ref::<HandshakeError>())
+            && error.is_proxy_protocol()
+        {
+            return Self::Handshake(error.clone());
+        }
         match error {
             TransportError::Refused(refusal) => Self::Certificate(refusal),
             TransportError::RefusedByPeer(refusal) => Self::CertificateByPeer(refusal),

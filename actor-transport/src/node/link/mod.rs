@@ -256,6 +256,9 @@ impl PeerLink {
         token: OwnToken,
     ) -> bool {
         let identity = PeerIdentity::new(&agreed, proof, remote, carries.process, self.guest.is_some());
+        if identity.proven_name().is_some() {
+            self.inner.peers.set_proven(self.key());
+        }
         let attached = self.with(|session| {
             if session.is_attached() || session.is_closed() {
                 return false;
