@@ -10,9 +10,12 @@ use webpki::EndEntityCert;
 
 use crate::{
     CertificateError,
-    crypto::rustls::{
-        RootCertStore,
-        pki_types::{CertificateDer, PrivateKeyDer},
+    crypto::{
+        provider,
+        rustls::{
+            RootCertStore,
+            pki_types::{CertificateDer, PrivateKeyDer},
+        },
     },
     revocation_list::{RevocationList, revokes_nothing},
     spiffe::trust_domain,
@@ -23,7 +26,12 @@ use crate::{
 /// For `tls`, `wss` and `quic`, the subject alternative names of the certificate must contain the node's name and the
 /// host names of its addresses. Its extended key usage must allow both servers and clients.
 ///
+/// It must not be the certificate of an authority, which `openssl req -x509` makes by default. A [`Tls`](crate::Tls) logs a
+/// warning if peers will refuse its certificate for this or another flaw.
+///
 /// # Formats
+/// The key may be RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519. An ECDSA key must contain its public key.
+///
 /// Certificates, keys and revocation lists may be in PEM or DER, and files may be joined. Byte order marks, UTF-16, and
 /// spaces or `\n` in place of line breaks do no harm. Comments are skipped.
 ///
@@ -65,6 +73,13 @@ impl Identity {
     #[must_use]
     pub fn names(&self) -> &[String] {
         &self.names
+    }
+
+    /// Checks that the key is of a supported kind, whether or not it belongs to the certificate.
+    pub(crate) fn check_key(&self) -> Result<(), CertificateError> {
+        let Err(error) = provider().key_provider.load_private_key(self.key.clone_key()) else { return Ok(()) };
+        let why = pem::unusable_key(self.key.secret_der(), &error);
+        Err(CertificateError::Unusable(format!("the private key is refused: {why}")))
     }
 }
 

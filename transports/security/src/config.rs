@@ -10,6 +10,7 @@ use actor_transport::{
     __private::{TlsFiles, TlsFilesError},
     DialTarget, TransportError,
 };
+use actor_wire::LogLimit;
 use ring::hmac;
 
 use crate::{
@@ -17,13 +18,14 @@ use crate::{
     crypto::{
         provider,
         rustls::{
-            ClientConfig, ServerConfig,
+            ClientConfig, Error, InconsistentKeys, ServerConfig,
             client::{Resumption, WebPkiServerVerifier},
             server::WebPkiClientVerifier,
             version::TLS13,
         },
     },
     files::WatchedFiles,
+    refusal::detail_of,
     revocation_list::RevocationList,
     spiffe::SpiffeServers,
     verifier::{ClientVerifier, Verifier},
@@ -100,7 +102,7 @@ impl Tls {
     /// # Errors
     /// If the certificates cannot be used, for example because the key does not match.
     pub fn mutual(identity: Identity, trust: Trust) -> Result<Self, CertificateError> {
-        Self::new(Some(identity), trust)
+        Self::new(Some(identity), trust).inspect(Self::warn_of_flaw)
     }
 
     /// Presents no certificate. Such a node can only connect to servers that [allow it](Self::allow_anonymous), and
@@ -143,6 +145,7 @@ impl Tls {
         let (identity, trust) = watched.load()?;
         let mut tls = Self::client(trust).map_err(|error| TlsFilesError::Revocations(error.to_string()))?;
         tls.change(|state| state.identity = identity).map_err(|error| TlsFilesError::Pair(error.to_string()))?;
+        tls.warn_of_flaw();
         if let Some(ids) = &files.spiffe_ids {
             tls = tls.accept_spiffe_ids(ids).map_err(|error| TlsFilesError::SpiffeIds(error.to_string()))?;
         }
@@ -204,7 +207,9 @@ impl Tls {
     /// # }
     /// ```
     pub fn set_identity(&self, identity: Identity) -> Result<(), CertificateError> {
-        self.change(|state| state.identity = Some(identity))
+        self.change(|state| state.identity = Some(identity))?;
+        self.warn_of_flaw();
+        Ok(())
     }
 
     /// Replaces the trusted authorities and revocation lists from the next connection on, without a restart. Existing
@@ -289,6 +294,14 @@ impl Tls {
         Ok(())
     }
 
+    /// Only warns, because a node with such a certificate can still use its other transports, and renew it.
+    fn warn_of_flaw(&self) {
+        let state = self.shared.read().unwrap_or_else(|poisoned| poisoned.into_inner()).clone();
+        if let Some(identity) = &state.identity {
+            state.current.verifier.warn_of_flaw(identity);
+        }
+    }
+
     fn current(&self) -> Arc<Current> {
         self.follow_files();
         self.shared.read().unwrap_or_else(|poisoned| poisoned.into_inner()).current.clone()
@@ -312,7 +325,10 @@ impl Tls {
         // Unlock before logging. A subscriber may print this configuration, which takes the lock again.
         drop(files);
         match renewed {
-            Ok(()) => tracing::info!("renewed certificates are in use"),
+            Ok(()) => {
+                tracing::info!("renewed certificates are in use");
+                self.warn_of_flaw();
+            }
             Err(error) => {
                 tracing::warn!(%error, "the certificate files have changed, but the earlier ones stay in use")
             }
@@ -342,6 +358,7 @@ impl Current {
             spiffe: spiffe.clone(),
             target: None,
             other_hosts: Vec::new(),
+            lines: Arc::default(),
         };
         let client = client(identity, verifier.clone())?;
         let server = identity.map(|identity| server(identity, trust, takes_anonymous)).transpose()?;
@@ -379,7 +396,8 @@ fn client(identity: Option<&Identity>, verifier: Verifier) -> Result<ClientConfi
         .with_custom_certificate_verifier(Arc::new(verifier));
     let mut config = match identity {
         Some(identity) => {
-            builder.with_client_auth_cert(identity.chain.clone(), identity.key.clone_key()).map_err(unusable)?
+            identity.check_key()?;
+            builder.with_client_auth_cert(identity.chain.clone(), identity.key.clone_key()).map_err(unusable_pair)?
         }
         None => builder.with_no_client_auth(),
     };
@@ -392,7 +410,8 @@ fn server(identity: &Identity, trust: &Trust, takes_anonymous: bool) -> Result<S
     if takes_anonymous {
         usual = usual.allow_unauthenticated();
     }
-    let verifier = ClientVerifier { usual: usual.build().map_err(unusable)?, trust: trust.clone() };
+    let verifier =
+        ClientVerifier { usual: usual.build().map_err(unusable)?, trust: trust.clone(), lines: LogLimit::default() };
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(unusable)?
@@ -406,6 +425,17 @@ fn server(identity: &Identity, trust: &Trust, takes_anonymous: bool) -> Result<S
 
 fn cannot_listen() -> TransportError {
     TransportError::Other("a node needs its own certificate to listen".into())
+}
+
+/// Explains why a certificate cannot be used with a key of a supported kind.
+fn unusable_pair(error: Error) -> CertificateError {
+    if error == Error::InconsistentKeys(InconsistentKeys::KeyMismatch) {
+        return unusable(format_args!("the key does not belong to the first certificate of the chain ({error})"));
+    }
+    match detail_of(&error) {
+        Some(detail) => unusable(format_args!("the node's certificate is not acceptable ({detail})")),
+        None => unusable(error),
+    }
 }
 
 fn unusable(error: impl fmt::Display) -> CertificateError {

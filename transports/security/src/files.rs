@@ -49,9 +49,11 @@ fn identity(chain: &Path, key: &Path) -> Result<Identity, TlsFilesError> {
     // The chain is parsed alone first, so that an error names the right one of the two files.
     let pem = parse(chain, |pem| certificates(&pem).map(|_| pem)).map_err(TlsFilesError::Certificate)?;
     let identity = parse(key, |key| Identity::from_pem(pem, key)).map_err(TlsFilesError::Key)?;
+    identity.check_key().map_err(|error| TlsFilesError::Key(format!("{}: {error}", key.display())))?;
     if identity.names().is_empty() {
         return Err(TlsFilesError::Certificate(format!(
-            "the first certificate in {} has neither a DNS name nor a SPIFFE ID among its subject alternative names",
+            "the first certificate in {} has neither a DNS name nor a SPIFFE ID among its subject alternative names; \
+             with `openssl req`, pass `-addext subjectAltName=DNS:<name> -addext basicConstraints=critical,CA:FALSE`",
             chain.display()
         )));
     }

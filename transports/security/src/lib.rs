@@ -27,7 +27,10 @@ pub use tokio_rustls::TlsStream;
 #[cfg(feature = "development-ca")]
 pub use self::development::{DevelopmentCa, IssuedCertificate};
 #[doc(hidden)]
-pub use self::{authentication::proven, stream::secured};
+pub use self::{
+    authentication::proven,
+    stream::{accept_tcp, connect_tcp, secured},
+};
 pub use self::{
     authentication::{CHANNEL_BINDING_LABEL, binding_of, proof, proof_of},
     certificates::{Identity, Trust},

@@ -36,12 +36,52 @@ pub fn refusal_of_error(error: &rustls::Error) -> Option<Refusal> {
             CertificateError::UnknownIssuer | CertificateError::UnknownRevocationStatus => Refusal::UnknownIssuer,
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => Refusal::WrongName,
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => Refusal::WrongUsage,
+            error if of_webpki(error) == Some(&webpki::Error::CaUsedAsEndEntity) => Refusal::OfAuthority,
             _ => Refusal::BadCertificate,
         },
         rustls::Error::NoCertificatesPresented => Refusal::NoCertificate,
         rustls::Error::NoApplicationProtocol | rustls::Error::PeerIncompatible(_) => Refusal::NoCommonProtocol,
         _ => return None,
     })
+}
+
+/// Returns what rustls knows about a refused certificate beyond its [`Refusal`].
+///
+/// The text does not change with the time, so that the log can skip its repetitions.
+pub(crate) fn detail_of(error: &rustls::Error) -> Option<String> {
+    let rustls::Error::InvalidCertificate(error) = error else { return None };
+    Some(match error {
+        CertificateError::UnknownIssuer | CertificateError::Revoked => return None,
+        CertificateError::ExpiredContext { not_after: end, .. }
+        | CertificateError::ExpiredRevocationListContext { next_update: end, .. } => {
+            format!("it was valid until the Unix time {}", end.as_secs())
+        }
+        CertificateError::NotValidYetContext { not_before, .. } => {
+            format!("it is valid from the Unix time {}", not_before.as_secs())
+        }
+        CertificateError::BadSignature => "BadSignature: another authority of the same name may have signed it or \
+            its revocation list, or an RSA key has fewer than 2048 bits"
+            .into(),
+        // rustls would list the identifiers of all algorithms, as numbers.
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            "UnsupportedSignatureAlgorithm: it may be signed with SHA-1, or with a key on P-521".into()
+        }
+        error => match of_webpki(error) {
+            Some(webpki::Error::CaUsedAsEndEntity) => return None,
+            Some(error @ webpki::Error::UnsupportedCertVersion) => {
+                format!("{error}: it is not of X.509 version 3; issue it with a subject alternative name")
+            }
+            Some(error) => error.to_string(),
+            None => error.to_string(),
+        },
+    })
+}
+
+/// Returns the error of webpki for which rustls has no variant.
+fn of_webpki(error: &CertificateError) -> Option<&webpki::Error> {
+    let CertificateError::Other(other) = error else { return None };
+    other.0.downcast_ref()
 }
 
 /// Returns why the peer refuses this node, or `None` if the alert does not say so.

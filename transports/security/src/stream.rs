@@ -1,25 +1,29 @@
 //! The TLS handshake, for clients and servers, and the halves of the encrypted stream.
 
-use std::{sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use actor_transport::{
-    __private::{Halves, Proven, stream_halves},
+    __private::{Halves, Opening, Proven, stream_halves},
     Receiver, Sender, TransportError,
 };
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
+    net::TcpStream,
     time::timeout,
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use crate::{
     authentication::proven,
-    crypto::rustls::{ClientConfig, ServerConfig, pki_types::ServerName},
+    crypto::rustls::{AlertDescription, ClientConfig, Error, InvalidMessage, ServerConfig, pki_types::ServerName},
     transport_error,
 };
 
 /// Time that a refused peer has to read the reason.
 const LINGER_TIME: Duration = Duration::from_secs(1);
+
+/// The first byte of each TLS connection (RFC 8446, section 5.1).
+const HANDSHAKE_RECORD: u8 = 0x16;
 
 /// Establishes TLS as the client.
 ///
@@ -33,6 +37,49 @@ pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
 ) -> Result<TlsStream<S>, TransportError> {
     let connected = TlsConnector::from(config).connect(name, stream).await;
     connected.map(TlsStream::from).map_err(transport_error)
+}
+
+/// Establishes TLS as the client, like [`connect`]. If the port does not speak TLS, the error names the likely cause.
+///
+/// # Errors
+/// If this node refuses the server, or the connection breaks.
+pub async fn connect_tcp(
+    config: Arc<ClientConfig>,
+    name: ServerName<'static>,
+    stream: TcpStream,
+) -> Result<TlsStream<TcpStream>, TransportError> {
+    connect(config, name, stream).await.map_err(|error| match error {
+        TransportError::Io(error) => with_likely_cause(error).into(),
+        error => error,
+    })
+}
+
+/// Adds the likely cause to the error of a client's handshake that has failed before any certificate was shown.
+fn with_likely_cause(error: io::Error) -> io::Error {
+    let cause = match error.get_ref().and_then(|source| source.downcast_ref()) {
+        Some(Error::InvalidMessage(InvalidMessage::InvalidContentType | InvalidMessage::UnknownProtocolVersion)) => {
+            "the peer does not answer with TLS; its port is probably unencrypted"
+        }
+        Some(Error::AlertReceived(AlertDescription::DecodeError)) => {
+            "the peer cannot read the TLS handshake; a proxy may have added the PROXY protocol, which nodes do not read"
+        }
+        None if matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) => {
+            "the peer has closed the connection during the TLS handshake; its port may be unencrypted or expect the \
+             PROXY protocol, or a proxy may have no server"
+        }
+        _ => return error,
+    };
+    io::Error::new(error.kind(), format!("{cause} ({error})"))
+}
+
+/// Establishes TLS as the server, like [`accept`]. If the client does not speak TLS, the error names its protocol.
+///
+/// # Errors
+/// If one side refuses the other, or the connection breaks.
+pub async fn accept_tcp(config: Arc<ServerConfig>, stream: TcpStream) -> Result<TlsStream<TcpStream>, TransportError> {
+    let mut start = Opening::default();
+    start.length = stream.peek(&mut start.bytes).await?;
+    accept(config, stream).await.map_err(|error| start.explain(error, &[HANDSHAKE_RECORD]))
 }
 
 /// Establishes TLS as the server. If one side refuses the other, this returns only after the client has closed the

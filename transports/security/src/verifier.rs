@@ -1,12 +1,13 @@
 //! Verifies the certificates of servers and clients.
 
-use std::sync::Arc;
+use std::{net::Ipv4Addr, sync::Arc};
 
-use actor_transport::DialTarget;
+use actor_transport::{DialTarget, Refusal};
+use actor_wire::{LogLimit, OneLine};
 use webpki::KeyUsage;
 
 use crate::{
-    Trust,
+    Identity, Trust,
     certificates::names,
     crypto::rustls::{
         CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme,
@@ -17,6 +18,7 @@ use crate::{
         pki_types::{CertificateDer, ServerName, UnixTime},
         server::danger::{ClientCertVerified, ClientCertVerifier},
     },
+    refusal::{detail_of, refusal_of_error},
     revocations,
     spiffe::SpiffeServers,
 };
@@ -32,9 +34,36 @@ pub(crate) struct Verifier {
     pub(crate) target: Option<DialTarget>,
     /// Hosts whose certificates are accepted in place of the dialed one's.
     pub(crate) other_hosts: Vec<ServerName<'static>>,
+    pub(crate) lines: Arc<LogLimit>,
 }
 
 impl Verifier {
+    /// Logs a warning if peers with the same trust will refuse the node's own certificate.
+    pub(crate) fn warn_of_flaw(&self, identity: &Identity) {
+        let Some((certificate, intermediates)) = identity.chain.split_first() else { return };
+        let any_host = ServerName::from(Ipv4Addr::UNSPECIFIED);
+        let Err(error) = self.usual.verify_server_cert(certificate, intermediates, &any_host, &[], UnixTime::now())
+        else {
+            return;
+        };
+        match refusal_of_error(&error) {
+            // Peers may trust other authorities and dial any host, and the node may be only a client.
+            None | Some(Refusal::UnknownIssuer | Refusal::WrongName | Refusal::WrongUsage) => {}
+            Some(reason) => {
+                let detail = detail_of(&error);
+                tracing::warn!(%reason, detail, "peers will probably refuse the certificate of this node");
+            }
+        }
+    }
+
+    /// Passes on the detail of a refusal: to the dial, or else to the log.
+    fn report(&self, error: &Error) {
+        match (&self.target, detail_of(error)) {
+            (Some(target), Some(detail)) => target.explain_refusal(detail),
+            _ => log_detail(&self.lines, error),
+        }
+    }
+
     /// Returns `true` if a certificate with these names may stand in for one that names the dialed host.
     fn accepts(&self, names: &[String]) -> bool {
         self.spiffe.accept(&self.own_names, names)
@@ -59,9 +88,10 @@ impl ServerCertVerifier for Verifier {
             )) if self.accepts(&names(certificate)) || self.other_hosts.iter().any(|host| verify(host).is_ok()) => {
                 ServerCertVerified::assertion()
             }
-            verified => verified?,
+            verified => verified.inspect_err(|error| self.report(error))?,
         };
-        revocations::check(&self.trust, certificate, intermediates, KeyUsage::server_auth(), now)?;
+        let checked = revocations::check(&self.trust, certificate, intermediates, KeyUsage::server_auth(), now);
+        checked.map_err(Error::from).inspect_err(|error| self.report(error))?;
         Ok(verified)
     }
 
@@ -80,7 +110,7 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, certificate, signature)
+        self.usual.verify_tls13_signature(message, certificate, signature).inspect_err(|error| self.report(error))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -93,6 +123,7 @@ impl ServerCertVerifier for Verifier {
 pub(crate) struct ClientVerifier {
     pub(crate) usual: Arc<dyn ClientCertVerifier>,
     pub(crate) trust: Trust,
+    pub(crate) lines: LogLimit,
 }
 
 impl ClientCertVerifier for ClientVerifier {
@@ -102,8 +133,10 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = self.usual.verify_client_cert(certificate, intermediates, now)?;
-        revocations::check(&self.trust, certificate, intermediates, KeyUsage::client_auth(), now)?;
+        let log = |error: &Error| log_detail(&self.lines, error);
+        let verified = self.usual.verify_client_cert(certificate, intermediates, now).inspect_err(log)?;
+        let checked = revocations::check(&self.trust, certificate, intermediates, KeyUsage::client_auth(), now);
+        checked.map_err(Error::from).inspect_err(log)?;
         Ok(verified)
     }
 
@@ -130,10 +163,22 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, certificate, signature)
+        self.usual
+            .verify_tls13_signature(message, certificate, signature)
+            .inspect_err(|error| log_detail(&self.lines, error))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.usual.supported_verify_schemes()
+    }
+}
+
+/// Logs why a certificate is not acceptable. The node logs each refusal, but this one names no cause.
+fn log_detail(lines: &LogLimit, error: &Error) {
+    if refusal_of_error(error) == Some(Refusal::BadCertificate)
+        && let Some(detail) = detail_of(error)
+        && let Some(line) = lines.admit(&detail)
+    {
+        tracing::warn!(detail = %OneLine(&detail), skipped = line.skipped, "a peer's certificate is not acceptable");
     }
 }

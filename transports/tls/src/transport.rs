@@ -7,7 +7,7 @@ use actor_transport::{
 };
 use async_trait::async_trait;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
-use transport_security::{Alpn, Tls, accept, connect, secured, server_name};
+use transport_security::{Alpn, Tls, accept_tcp, connect_tcp, secured, server_name};
 
 /// A transport over TLS 1.3 and TCP.
 #[derive(Debug, Clone)]
@@ -52,7 +52,7 @@ impl Transport for TlsTransport {
         stream.set_nodelay(true)?;
         let remote = stream.peer_addr()?.ip().to_string();
         let config = self.tls.client_config_for(Alpn::Node, target);
-        let (halves, proven) = secured(connect(config, name, stream).await?);
+        let (halves, proven) = secured(connect_tcp(config, name, stream).await?);
         Ok(Carries::INTACT.established(remote, halves, proven))
     }
 
@@ -90,7 +90,7 @@ impl Listener for Accepting {
         let tls = self.tls.clone();
         let handshake = Box::pin(async move {
             stream.set_nodelay(true)?;
-            Ok(secured(accept(tls.listener_config(Alpn::Node)?, stream).await?))
+            Ok(secured(accept_tcp(tls.listener_config(Alpn::Node)?, stream).await?))
         });
         Ok(Carries::INTACT.accepted(remote.ip().to_string(), handshake))
     }
