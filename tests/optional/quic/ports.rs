@@ -1,13 +1,16 @@
 //! The port of a node is free when the node has ended.
 
-use std::net::UdpSocket;
+use std::{
+    net::UdpSocket,
+    sync::{Arc, atomic::Ordering},
+};
 
-use distributed_actor::{ActorRef, Node};
-use tokio::time::timeout;
+use distributed_actor::{ActorRef, Node, SystemError};
+use tokio::{sync::Semaphore, time::timeout};
 use transport_quic::QuicTransport;
 use transport_security::DevelopmentCa;
 
-use crate::support::{LONG, Worker};
+use crate::support::{LONG, Worker, place, until_in_time};
 
 async fn node(ca: &DevelopmentCa, name: &str, address: &str) -> Node {
     let node =
@@ -46,6 +49,29 @@ async fn check_ends() {
             }
         }
     }
+}
+
+#[tokio::test]
+async fn a_server_that_is_shutting_down_refuses_a_dial() {
+    let ca = DevelopmentCa::new().unwrap();
+    let server = node(&ca, "server", "quic://127.0.0.1:0").await;
+    let client = node(&ca, "client", "quic://127.0.0.1:0").await;
+    let gate = Arc::new(Semaphore::new(0));
+    let state = Worker::gated(&gate);
+    let begun = state.begun.clone();
+    let (_local, worker) = place(&server, &client, state).await;
+    let call = tokio::spawn(async move { worker.wait(7).await });
+    until_in_time(|| begun.load(Ordering::SeqCst) == 1).await;
+    let late = node(&ca, "late", "quic://127.0.0.1:0").await;
+    let ending = server.clone();
+    let shutdown = tokio::spawn(async move { ending.shutdown().await });
+
+    let error = late.connect(server.address()).await.unwrap_err();
+    assert!(matches!(&error, SystemError::Connect { why, .. } if why.contains("refuses new connections")), "{error}");
+    gate.add_permits(1);
+    assert_eq!(call.await.unwrap(), Ok(7));
+    shutdown.await.unwrap();
+    UdpSocket::bind(server.address().rest()).unwrap();
 }
 
 #[tokio::test]

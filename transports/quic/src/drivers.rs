@@ -46,6 +46,11 @@ impl Drivers {
         Ok((connecting, self.driver(self.tasks.latest())))
     }
 
+    /// Returns the runtime on which the drivers run.
+    pub(crate) fn runtime(&self) -> &Handle {
+        &self.runtime
+    }
+
     /// Polls each driver on this thread.
     pub(crate) fn run_once(&self) {
         for task in self.tasks.all() {

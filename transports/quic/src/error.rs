@@ -3,7 +3,7 @@
 use std::io;
 
 use actor_transport::{Refusal, TransportError};
-use quinn::ConnectionError;
+use quinn::{ConnectionError, TransportErrorCode};
 use transport_security::{refusal_of_alert, rustls::AlertDescription};
 
 use crate::peer_ports::PortClosed;
@@ -25,6 +25,11 @@ pub(crate) fn transport_error(error: ConnectionError) -> TransportError {
     let refused = match &error {
         ConnectionError::TransportError(own) => {
             refusal(own.code.into()).map(|refusal| TransportError::Refused(more_precisely(refusal, &own.reason)))
+        }
+        // The same kind as for a TCP port without a listener, so that the node treats both alike.
+        ConnectionError::ConnectionClosed(close) if close.error_code == TransportErrorCode::CONNECTION_REFUSED => {
+            let why = "the peer refuses new connections: it is shutting down, or has no room";
+            Some(io::Error::new(io::ErrorKind::ConnectionRefused, why).into())
         }
         ConnectionError::ConnectionClosed(close) => refusal(close.error_code.into()).map(TransportError::RefusedByPeer),
         _ => None,
@@ -54,6 +59,7 @@ fn more_precisely(refusal: Refusal, text: &str) -> Refusal {
     match refusal {
         Refusal::Expired if text.contains("not valid yet") => Refusal::NotYetValid,
         Refusal::BadCertificate if text.contains("not valid for name") => Refusal::WrongName,
+        Refusal::BadCertificate if text.contains("CaUsedAsEndEntity") => Refusal::OfAuthority,
         Refusal::UnknownIssuer if text.contains("revocation list expired") => Refusal::StaleRevocations,
         refusal => refusal,
     }

@@ -139,6 +139,20 @@ struct Accepting {
     tls: Tls,
 }
 
+/// The port stays open for its connections, as during a shutdown. Without an answer, new clients would wait until their
+/// time is up. So they are refused (RFC 9000, section 5.2.2).
+impl Drop for Accepting {
+    fn drop(&mut self) {
+        let endpoint = self.endpoint.clone();
+        // This does not keep the port open, and ends when the port closes the endpoint.
+        self.port.drivers().runtime().spawn(async move {
+            while let Some(incoming) = endpoint.accept().await {
+                incoming.refuse();
+            }
+        });
+    }
+}
+
 #[async_trait]
 impl Listener for Accepting {
     fn address(&self) -> Address {
