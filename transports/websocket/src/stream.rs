@@ -7,7 +7,7 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
 };
-use tokio_tungstenite::tungstenite::{self, http::StatusCode, protocol::WebSocketConfig};
+use tokio_tungstenite::tungstenite::{self, error::ProtocolError, http::StatusCode, protocol::WebSocketConfig};
 
 /// The byte stream below a WebSocket: TCP or TLS.
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -29,6 +29,45 @@ impl Security {
             Self::None => "ws",
             #[cfg(feature = "tls")]
             Self::Tls(_) => "wss",
+        }
+    }
+
+    pub(crate) fn is_plain(&self) -> bool {
+        matches!(self, Self::None)
+    }
+
+    /// Converts the error of a client's request for a WebSocket, and adds its likely cause.
+    pub(crate) fn upgrade_error(&self, error: tungstenite::Error) -> TransportError {
+        use tungstenite::Error::{Http, Io, Protocol};
+        let cause = match &error {
+            Http(response) if is_refused_login(response.status()) => return transport_error(error),
+            Http(response) if response.status() == StatusCode::BAD_REQUEST && self.is_plain() => {
+                "the port may expect TLS, as for the scheme `wss`, or a proxy may not forward the header `Upgrade`"
+            }
+            Http(response) if response.status().is_server_error() => {
+                "a proxy may have no server, send it the PROXY protocol, or not forward the header `Upgrade`"
+            }
+            Http(_) => "check the path, and that a proxy forwards the header `Upgrade`",
+            Protocol(ProtocolError::HttparseError(_)) if self.is_plain() => {
+                "the port probably expects TLS, as for the scheme `wss`"
+            }
+            Protocol(ProtocolError::HandshakeIncomplete) => self.causes_of_no_answer(),
+            Io(error) if matches!(error.kind(), io::ErrorKind::ConnectionReset | io::ErrorKind::UnexpectedEof) => {
+                self.causes_of_no_answer()
+            }
+            _ => return transport_error(error),
+        };
+        match error {
+            Io(error) => io::Error::new(error.kind(), format!("{error}; {cause}")).into(),
+            error => TransportError::Other(format!("{error}; {cause}")),
+        }
+    }
+
+    fn causes_of_no_answer(&self) -> &'static str {
+        if self.is_plain() {
+            "the port may expect TLS or the scheme `tcp`, or a proxy may have no server or use the PROXY protocol"
+        } else {
+            "a proxy may have no server, or send it the PROXY protocol"
         }
     }
 
@@ -57,7 +96,7 @@ impl Security {
             Self::Tls(tls) => {
                 let name = transport_security::server_name(authority)?;
                 let config = tls.client_config_for(transport_security::Alpn::Web, target);
-                Ok(proven(transport_security::connect(config, name, stream).await?))
+                Ok(proven(transport_security::connect_tcp(config, name, stream).await?))
             }
         }
     }
@@ -68,7 +107,7 @@ impl Security {
             #[cfg(feature = "tls")]
             Self::Tls(tls) => {
                 let config = tls.listener_config(transport_security::Alpn::Web)?;
-                Ok(proven(transport_security::accept(config, stream).await?))
+                Ok(proven(transport_security::accept_tcp(config, stream).await?))
             }
         }
     }
@@ -100,12 +139,14 @@ pub(crate) fn transport_error(error: tungstenite::Error) -> TransportError {
         tungstenite::Error::Io(error) => transport_security::transport_error(error),
         #[cfg(not(feature = "tls"))]
         tungstenite::Error::Io(error) => TransportError::Io(error),
-        tungstenite::Error::Http(response)
-            if matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) =>
-        {
+        tungstenite::Error::Http(response) if is_refused_login(response.status()) => {
             let why = format!("the server has refused the WebSocket with the status {}", response.status());
             io::Error::new(io::ErrorKind::PermissionDenied, why).into()
         }
         error => TransportError::Other(error.to_string()),
     }
+}
+
+fn is_refused_login(status: StatusCode) -> bool {
+    matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN)
 }

@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 
 use actor_transport::{
-    __private::Carries, Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any,
+    __private::{Carries, Opening, TlsProxy},
+    Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any,
 };
 use async_trait::async_trait;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
@@ -14,7 +15,7 @@ use transport_security::Tls;
 use crate::{
     halves::split,
     origin::Origins,
-    stream::{Security, config, transport_error},
+    stream::{Security, config},
 };
 
 /// Frames have checksums even with TLS: a proxy may terminate TLS, and then the two ends would disagree.
@@ -25,6 +26,7 @@ pub(crate) const CARRIES: Carries = Carries { checksum: true, ..Carries::INTACT 
 pub struct WebSocketTransport {
     security: Security,
     origins: Origins,
+    allows_tls_proxy: bool,
 }
 
 impl WebSocketTransport {
@@ -40,7 +42,31 @@ impl WebSocketTransport {
     #[cfg(feature = "tls")]
     #[must_use]
     pub fn secure(tls: Tls) -> Self {
-        Self { security: Security::Tls(tls), origins: Origins::default() }
+        Self { security: Security::Tls(tls), ..Self::default() }
+    }
+
+    /// Lets this node dial servers that listen on `ws`, behind a proxy that ends TLS.
+    ///
+    /// By default, the certificate at a `wss` address must be the node's own. With this option, it may be the proxy's. It
+    /// still has to be trusted, and valid for the host. The option does not concern `ws` addresses, or listeners.
+    ///
+    /// Such a server has proven nothing about its node, so it is an [anonymous](actor_transport::Proof::Anonymous) peer.
+    /// It is refused if it has the id of a node that this one knows by its certificate. A shared secret works through
+    /// the proxy, but is then not bound to the TLS connection.
+    ///
+    /// Needs the feature `tls`. `NodeBuilder::from_env` adds a transport without this option, so add yours after it.
+    ///
+    /// ```no_run
+    /// # use transport_websocket::{Tls, Trust, WebSocketTransport};
+    /// let tls = Tls::client(Trust::from_pem_file("ca.crt")?)?;
+    /// let transport = WebSocketTransport::secure(tls).allow_tls_proxy();
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[cfg(feature = "tls")]
+    #[must_use]
+    pub fn allow_tls_proxy(mut self) -> Self {
+        self.allows_tls_proxy = true;
+        self
     }
 
     /// Accepts connections from web pages of this origin. Can be called several times.
@@ -57,6 +83,16 @@ impl WebSocketTransport {
     pub fn allow_origin(mut self, origin: impl AsRef<str>) -> Self {
         self.origins.allow(origin.as_ref());
         self
+    }
+
+    fn tls_proxy(&self) -> TlsProxy {
+        if self.security.is_plain() {
+            TlsProxy::Unsupported
+        } else if self.allows_tls_proxy {
+            TlsProxy::Allowed
+        } else {
+            TlsProxy::Forbidden
+        }
     }
 }
 
@@ -90,12 +126,14 @@ impl Transport for WebSocketTransport {
         let (stream, proven) = self.security.connect(address.authority()?, target, stream).await?;
         // The WebSocket request is the same with and without TLS.
         let request = format!("ws://{}", address.rest());
-        let (stream, _) = client_async_with_config(request, stream, Some(config())).await.map_err(transport_error)?;
-        Ok(CARRIES.established(remote, split(stream), proven))
+        let upgraded = client_async_with_config(request, stream, Some(config())).await;
+        let (stream, _) = upgraded.map_err(|error| self.security.upgrade_error(error))?;
+        let carries = Carries { tls_proxy: self.tls_proxy(), ..CARRIES };
+        Ok(carries.established(remote, split(stream), proven))
     }
 
     fn is_exposed(&self, address: &Address) -> bool {
-        matches!(self.security, Security::None) && !address.is_loopback()
+        self.security.is_plain() && !address.is_loopback()
     }
 
     #[cfg(feature = "tls")]
@@ -135,8 +173,13 @@ impl Listener for Accepting {
         let origins = self.origins.clone();
         let handshake = Box::pin(async move {
             stream.set_nodelay(true)?;
+            let mut start = Opening::default();
+            if security.is_plain() {
+                start.length = stream.peek(&mut start.bytes).await?;
+            }
             let (stream, proven) = security.accept(stream).await?;
-            Ok((split(origins.accept(stream).await?), proven))
+            let stream = origins.accept(stream).await.map_err(|error| start.explain(error, b"GET "))?;
+            Ok((split(stream), proven))
         });
         Ok(CARRIES.accepted(remote.ip().to_string(), handshake))
     }
