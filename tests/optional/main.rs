@@ -46,6 +46,7 @@ mod overload;
 mod owned_resources;
 mod peer;
 mod processes;
+mod proxies;
 mod quic;
 mod replicas;
 mod secret_urls;

@@ -62,6 +62,11 @@ async fn a_development_authority_is_loaded_in_each_form() {
 /// Checks that each part that takes paths refuses these.
 async fn assert_all_refuse(ca: &str, chain: &str, key: &str, cause: &str, secret: &str) {
     assert_discreet(Identity::from_pem_files(chain, key).unwrap_err(), cause, secret);
+    assert_unusable(ca, chain, key, cause, secret).await;
+}
+
+/// Checks that each part that takes paths, and signs with the key, refuses these.
+pub(super) async fn assert_unusable(ca: &str, chain: &str, key: &str, cause: &str, secret: &str) {
     assert_discreet(Tls::mutual_from_files(chain, key, ca).unwrap_err(), cause, secret);
     let variables = [("SHOP_TLS_CA", ca), ("SHOP_TLS_CERT", chain), ("SHOP_TLS_KEY", key)];
     assert_discreet(Node::builder().from_vars("SHOP", variables).unwrap_err(), cause, secret);

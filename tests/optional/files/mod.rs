@@ -1,5 +1,6 @@
 //! Keys, certificates, tokens and variables, as editors and shells save them.
 
+mod causes;
 mod certificates;
 mod reader;
 mod revocations;
