@@ -1,5 +1,6 @@
 # Three replicas of the example `catalog`, and a client that calls them all.
 # They need `catalog-certificates.yaml` and a token: see docs/deployment.md.
+# Needs Kubernetes 1.30 or later, for the `sleep` of `preStop`.
 apiVersion: v1
 kind: Service
 metadata:
@@ -24,8 +25,16 @@ spec:
   template:
     metadata: { labels: { app: catalog } }
     spec:
-      # There is no `preStop`, because clients learn of a shutdown from the server itself.
-      terminationGracePeriodSeconds: 60
+      # The pause of `preStop`, the longest shutdown, and a margin.
+      terminationGracePeriodSeconds: 95
+      # So that the loss or the drain of one machine does not take all pods.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app: catalog } }
+          # Otherwise the old pods count during a rollout, and the new ones may end up together.
+          matchLabelKeys: [pod-template-hash]
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
       containers:
         - name: catalog
@@ -46,6 +55,8 @@ spec:
               valueFrom: { secretKeyRef: { name: catalog, key: console-token } }
           livenessProbe: { httpGet: { path: /livez, port: console }, periodSeconds: 10, failureThreshold: 6 }
           readinessProbe: { httpGet: { path: /readyz, port: console }, periodSeconds: 2 }
+          # `kubectl drain` ignores `minReadySeconds`. So an old pod goes on serving until clients have found its successor.
+          lifecycle: { preStop: { sleep: { seconds: 40 } } }
           resources: { requests: { cpu: 250m, memory: 128Mi }, limits: { memory: 512Mi } }
           securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
           volumeMounts: [{ name: tls, mountPath: /run/tls, readOnly: true }]

@@ -56,14 +56,24 @@ class ShutdownTime(unittest.TestCase):
         self.assertEqual(number("deploy/orders.yaml", r"at most (\d+) s for the shutdown"), shutdown_time())
         self.assertEqual(number("docs/deployment.md", r"The manifest allows (\d+) s"), grace)
 
-    def test_the_replicas_have_time_for_the_longest_shutdown(self):
-        self.assertGreater(number("deploy/catalog.yaml", r"terminationGracePeriodSeconds: (\d+)"), shutdown_time())
+    def test_the_replicas_have_time_for_the_pause_and_the_longest_shutdown(self):
+        grace = number("deploy/catalog.yaml", r"terminationGracePeriodSeconds: (\d+)")
+        pause = number("deploy/catalog.yaml", r"preStop: \{ sleep: \{ seconds: (\d+)")
+        self.assertGreater(grace, pause + shutdown_time())
+        self.assertEqual(number("docs/deployment.md", r"`preStop` pause of (\d+) s"), pause)
 
     def test_clients_have_time_to_find_a_new_replica_before_an_old_one_shuts_down(self):
         interval = durations("actor-transport/src/extensions/services/replicas/directory.rs")["RESOLVE_INTERVAL"]
         cached = number("deploy/catalog.yaml", r"cache an answer for (\d+) s")
         self.assertEqual(number("deploy/catalog.yaml", r"clients ask every (\d+) s"), interval)
         self.assertGreater(number("deploy/catalog.yaml", r"minReadySeconds: (\d+)"), cached + interval)
+        # In a drain, the last old pod is evicted no earlier than the first new one is ready.
+        self.assertGreater(number("deploy/catalog.yaml", r"preStop: \{ sleep: \{ seconds: (\d+)"), cached + interval)
+
+    def test_the_replicas_are_spread_over_machines(self):
+        manifest = (ROOT / "deploy/catalog.yaml").read_text()
+        self.assertRegex(manifest, r"topologySpreadConstraints:\s+- topologyKey: kubernetes.io/hostname\s+maxSkew: 1\s")
+        self.assertIn("labelSelector: { matchLabels: { app: catalog } }", manifest)
 
 
 if __name__ == "__main__":
