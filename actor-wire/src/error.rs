@@ -354,15 +354,11 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The encoded result is longer than a message may be, or cannot be encoded at all. Executed.
-    #[error(
-        "the result takes {length} bytes, but there is room for only {limit} \
-         (raise `Limits::message_length_max` on both nodes; if that allows more, see `replies_waiting_bytes_max`, \
-         `outbound_bytes_per_node_max` and `inbound_bytes_per_node_max`)"
-    )]
+    #[error("the result takes {length} bytes, but {}", room_for_reply(*.limit))]
     ReplyTooLarge {
         /// Length of the encoded result, in bytes.
         length: u64,
-        /// The limit, in bytes.
+        /// The limit, in bytes. It is 0 if the actor's node has no memory left for replies.
         limit: u64,
     },
     /// The method's own error, as text, because its node does not send the error's type. Executed.
@@ -422,6 +418,19 @@ pub enum SystemError {
         /// What the node knows of the actor's place.
         why: Box<str>,
     },
+}
+
+/// Says why there is no room for a reply, and names the setting. Only the limit tells the causes apart.
+fn room_for_reply(limit: u64) -> String {
+    if limit == 0 {
+        return "the actor's node has no memory left for replies that wait to be sent \
+                (raise its `Limits::outbound_bytes_per_node_max`, or `replies_waiting_bytes_max` if they are for one peer)"
+            .into();
+    }
+    format!(
+        "there is room for only {limit} (raise `Limits::message_length_max` on both nodes; if that allows more, see \
+         `replies_waiting_bytes_max` of the actor's node, and `inbound_bytes_per_node_max` of the caller's)"
+    )
 }
 
 impl SystemError {
