@@ -124,6 +124,8 @@ pub mod feature {
     /// The node reports whether it is ready to a peer that asks.
     #[doc(hidden)]
     pub const READINESS: u64 = 1 << 15;
+    /// The node reads the mark of a follow-up at the front of a call's chain.
+    pub(crate) const FOLLOW_UPS: u64 = 1 << 16;
     /// Concerns one connection: its dialer has a listener for guests, so the acceptor may be its guest, too.
     #[doc(hidden)]
     pub const TAKES_GUESTS: u64 = 1 << 19;
@@ -140,7 +142,8 @@ pub mod feature {
         | PROBES
         | ENDLESS
         | OWN_PRESENCE
-        | READINESS;
+        | READINESS
+        | FOLLOW_UPS;
 
     /// Returns the features of a node with these limits. A limit on inbound bytes that was lowered has no reserve, and a page reads no JSON.
     #[doc(hidden)]

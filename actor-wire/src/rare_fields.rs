@@ -26,6 +26,9 @@ pub struct RareFields {
     /// `true` for the call by which a subscription reads an entity. An overloaded entity does not refuse it: it is repeated until
     /// it has run, and so would only lose its place in the queue.
     pub is_live: bool,
+    /// `true` if the calling method has had a reply from the same actor, and passes its own deadline on. An overloaded actor
+    /// refuses other calls in its place.
+    pub is_follow_up: bool,
     /// Tells a node under which of its logins the first attempt of a repeated call was made. It is not sent.
     pub login_stamp: Option<u64>,
     /// The interceptors of the reference through which the call is made. They are not sent.

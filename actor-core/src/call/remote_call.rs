@@ -100,6 +100,7 @@ impl RemoteCall {
             once: _,
             is_json: _,
             is_live: _,
+            is_follow_up: _,
             login_stamp: _,
             interceptors: _,
             untied_once: _,

@@ -8,7 +8,7 @@ use std::{
 
 use actor_wire::{
     CodecError, EncodeBuffer, FOR_EVER, Instant, Postcard, Reads, SystemError,
-    compat::{has_credential, without_credential},
+    compat::{has_credential, without_credential, without_follow_up},
     store_waker,
 };
 use bytes::Bytes;
@@ -257,11 +257,10 @@ impl Session {
         if self.may_send_names() { Ok(()) } else { Postcard::check_compact(body) }
     }
 
-    /// Returns the call without its credential, if the peer reads none.
+    /// Returns the call without the options that the peer does not read.
     #[inline(always)]
     fn for_peer<'a>(&self, call: &OutgoingCall<'a>) -> OutgoingCall<'a> {
-        let chain = if self.lacking & feature::CREDENTIALS == 0 { call.chain } else { without_credential(call.chain) };
-        OutgoingCall { chain, ..*call }
+        OutgoingCall { chain: readable_chain(call.chain, self.lacking), ..*call }
     }
 
     /// Rewrites the calls and casts that have waited, for the peer's release and limit. Fails those that it cannot read.
@@ -271,9 +270,7 @@ impl Session {
             let Some(pending) = self.calls.waiting(key) else { continue };
             self.waiting_bytes = self.waiting_bytes.saturating_sub(pending.length());
             pending.body.fit(reads, self.agreed.message_length_max);
-            if self.lacking & feature::CREDENTIALS != 0 {
-                pending.chain = pending.chain.slice_ref(without_credential(&pending.chain));
-            }
+            pending.chain = pending.chain.slice_ref(readable_chain(&pending.chain, self.lacking));
             self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
             if reads == Reads::Compact
                 && let Err(error) = Postcard::check_compact(&pending.body)
@@ -428,4 +425,16 @@ fn millis(remaining: Duration) -> u64 {
         .saturating_mul(1000)
         .saturating_add(u64::from(remaining.subsec_millis()))
         .saturating_add(partial)
+}
+
+/// Returns a chain without the options at its front that a peer which lacks these features does not expect.
+#[inline(always)]
+fn readable_chain(chain: &[u8], lacking: u64) -> &[u8] {
+    if lacking & (feature::CREDENTIALS | feature::FOLLOW_UPS) == 0 {
+        chain
+    } else if lacking & feature::CREDENTIALS == 0 {
+        without_follow_up(chain)
+    } else {
+        without_credential(chain)
+    }
 }

@@ -5,6 +5,8 @@
 //!
 //! A credential stands before the list, behind a byte 0. An empty list is that byte alone, so more bytes behind a 0 are no
 //! chain of an earlier release. The session removes the credential for a peer that does not expect one.
+//!
+//! The mark of a follow-up stands before all that, and is removed in the same way.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +23,9 @@ const JSON: &str = "json";
 /// Earlier releases take this one for metadata that no method reads.
 const LIVE: &str = "metadata distributed_actor.live";
 const POSTED: &str = "posted call";
+
+/// The mark of a follow-up. It is a length of 0 in two bytes, which no encoder writes.
+const FOLLOW_UP: &[u8] = &[0x80, 0];
 
 /// One call of a chain, in the form that is sent to other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,15 +52,16 @@ pub fn encode_chain(mut parent: Option<Vec<ChainLink>>, rare: &RareFields) -> Ve
     if rare.is_json {
         add(link(0, String::new(), JSON.into()));
     }
+    let mark = if rare.is_follow_up { FOLLOW_UP } else { &[] };
     let front = match &rare.credential {
         Some(credential) => {
             let secret = credential.reveal().as_bytes();
             // A chain with a longer one is refused for its length.
             let length = u16::try_from(secret.len()).unwrap_or(u16::MAX);
-            [&[0][..], &length.to_le_bytes(), secret].concat()
+            [mark, &[0], &length.to_le_bytes(), secret].concat()
         }
-        None if parent.is_none() => return Vec::new(),
-        None => Vec::new(),
+        None if parent.is_none() => return mark.to_vec(),
+        None => mark.to_vec(),
     };
     // A chain consists of strings and numbers, so encoding it cannot fail.
     postcard::to_extend(&parent.unwrap_or_default(), front).unwrap_or_default()
@@ -69,6 +75,7 @@ pub fn decode_chain(chain: &[u8], rare: &mut RareFields) -> Result<Vec<ChainLink
     let (credential, links) = split_credential(chain);
     let mut links: Vec<ChainLink> = if links.is_empty() { Vec::new() } else { Postcard::read_own(links)? };
     rare.credential = credential.and_then(|secret| str::from_utf8(secret).ok()).map(Credential::new);
+    rare.is_follow_up = chain.starts_with(FOLLOW_UP);
     rare.is_json = links.pop_if(|link| link.method == JSON).is_some();
     rare.once = OnceId::take_from(&mut links);
     rare.is_live = links.pop_if(|link| link.method == LIVE).is_some();
@@ -81,7 +88,14 @@ pub fn has_credential(chain: &[u8]) -> bool {
     split_credential(chain).0.is_some()
 }
 
-/// Returns a chain for a peer that expects no credential.
+/// Returns a chain for a peer that expects no mark of a follow-up.
+#[inline]
+#[must_use]
+pub fn without_follow_up(chain: &[u8]) -> &[u8] {
+    chain.strip_prefix(FOLLOW_UP).unwrap_or(chain)
+}
+
+/// Returns a chain for a peer that expects no credential, and so no mark of a follow-up either.
 #[inline]
 #[must_use]
 pub fn without_credential(chain: &[u8]) -> &[u8] {
@@ -91,6 +105,7 @@ pub fn without_credential(chain: &[u8]) -> &[u8] {
 /// Splits a chain into its credential and its links. A credential is a byte 0, a length of 16 bits, and the secret.
 #[inline]
 fn split_credential(chain: &[u8]) -> (Option<&[u8]>, &[u8]) {
+    let chain = without_follow_up(chain);
     if let [0, low, high, rest @ ..] = chain
         && let Some((credential, links)) = rest.split_at_checked(u16::from_le_bytes([*low, *high]).into())
     {
@@ -171,19 +186,27 @@ mod tests {
 
     #[test]
     fn each_set_of_options_is_read_as_it_was_written() {
-        for bits in 0..48 {
+        for bits in 0..96 {
             let written = RareFields {
                 is_json: bits & 1 != 0,
                 is_live: bits & 8 != 0,
+                is_follow_up: bits & 16 != 0,
                 once: (bits & 2 != 0).then_some(OnceId { caller: 1, number: 2, oldest: 1 }),
-                credential: [None, Some(""), Some(&*"\0".repeat(300))][bits / 16].map(Credential::new),
+                credential: [None, Some(""), Some(&*"\0".repeat(300))][bits / 32].map(Credential::new),
                 ..RareFields::default()
             };
             let parent = (bits & 4 != 0).then(calls);
+            let links = parent.clone();
             let chain = encode_chain(parent.clone(), &written);
             let mut read = RareFields::default();
             assert_eq!(decode_chain(&chain, &mut read).unwrap(), parent.unwrap_or_default());
-            assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 16, bits == 0));
+            assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 32, bits == 0));
+            let unmarked = RareFields { is_follow_up: false, ..written.clone() };
+            let plain = RareFields { credential: None, ..unmarked.clone() };
+            assert_eq!(without_follow_up(&chain), encode_chain(links.clone(), &unmarked));
+            if bits % 16 != 0 {
+                assert_eq!(without_credential(&chain), encode_chain(links, &plain));
+            }
             assert_eq!(read, written);
         }
     }
