@@ -205,6 +205,14 @@ fn current_scope() -> Option<CallScope> {
     CURRENT.with(|&Current { frame, actor }| frame.scope().or_else(|| frame.open(actor?)).cloned())
 }
 
+/// Calls `look` with the scope of the running method, if it has one already.
+#[inline]
+pub(super) fn with_open_scope(look: impl FnOnce(&CallScope)) {
+    if MODE.get().has(HAS_FRAME) {
+        CURRENT.with(|current| current.frame.scope().map(look));
+    }
+}
+
 /// Returns the waits of the actor whose method or hook this thread is polling.
 pub(super) fn current_waits() -> Option<Arc<Waits>> {
     if MODE.get().has(HAS_FRAME) { CURRENT.with(|current| current.actor?.waits()) } else { None }

@@ -83,6 +83,12 @@ impl Header {
         self.rare.as_ref().is_some_and(|rare| rare.is_live)
     }
 
+    /// Returns `true` for a call through the system that has the mark of a follow-up.
+    #[inline]
+    pub(crate) fn is_follow_up(&self) -> bool {
+        self.rare.as_ref().is_some_and(|rare| rare.is_follow_up)
+    }
+
     /// Reads or changes the rare fields.
     pub fn with_rare<R>(&mut self, change: impl FnOnce(&mut RareFields) -> R) -> R {
         let result = change(Arc::make_mut(self.rare.get_or_insert_default()));
@@ -101,6 +107,7 @@ impl Header {
                 rare.once = None;
                 rare.login_stamp = None;
                 rare.is_json = false;
+                rare.is_follow_up = false;
                 rare.interceptors = None;
                 rare.untied_once = None;
             });

@@ -6,6 +6,7 @@ use actor_wire::{FOR_EVER, Instant, RareFields, lock, now};
 use tracing::Span;
 
 use super::{
+    follow_up::is_follow_up,
     frame::{current_metadata, current_trace, has_trace_or_metadata},
     header::Header,
     metadata::Metadata,
@@ -252,6 +253,9 @@ impl CallOptions {
         let span = self.span(callee.system.settings(), method, callee.id);
         let mut header = self.open(callee.system)?;
         callee.add_options(&mut header);
+        if is_follow_up(&header, callee.id) {
+            header.with_rare(|rare| rare.is_follow_up = true);
+        }
         if callee.may_move_here() {
             // A stream cannot be sent twice.
             let retry_until = if takes_stream { None } else { header.deadline };

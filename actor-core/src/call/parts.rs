@@ -28,6 +28,8 @@ pub(crate) struct CallParts {
     /// `true` if the call is refused when it has waited too long: see `cell/overload/`. That holds for calls with a waiting caller,
     /// except for urgent ones, posts, those of subscriptions, and those that were set aside for their condition.
     pub(crate) may_be_shed: bool,
+    /// `true` if the call goes on with a request that the actor has begun to serve: see `follow_up.rs`.
+    pub(crate) is_follow_up: bool,
     /// When the call was queued, if its header does not tell: it has no deadline, or may be a repetition.
     pub(crate) arrived: Option<Instant>,
     /// `true` if the actor limits its concurrency, and one of its running calls waits for this one, which so needs no place.

@@ -13,6 +13,7 @@ use super::{
     any_call::{AnyCall, MethodFacts},
     direct::{Begun, InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
+    follow_up::{is_follow_up, note_reply},
     header::Header,
     overdue::limit_call,
     parts::CallParts,
@@ -137,6 +138,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let waker = if will_wait { Some(cx.waker().clone()) } else { None };
         let (reply, mut parts) = PendingReply::new(actor, header, self.info, self.method.delegates, waker);
         parts.span = span_of_caller();
+        parts.is_follow_up = is_follow_up(&parts.header, self.callee.id);
         if self.callee.may_move_here() {
             parts.unsent = Some(self.options.expect_move(parts.header.deadline));
         }
@@ -207,7 +209,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         drop(entered);
         self.options.take_span();
         match ended {
-            Ok(()) => self.returned(),
+            Ok(()) => {
+                note_reply(self.callee.id);
+                self.returned()
+            }
             Err(error) => self.follow_or_fail(error, is_late, cx),
         }
     }

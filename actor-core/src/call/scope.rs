@@ -10,6 +10,7 @@ use std::{
 use actor_wire::{Instant, compat};
 
 use super::{
+    follow_up::Repliers,
     header::Header,
     metadata::{Metadata, MetadataParts},
     trace::{TRACE_STATE, checked_trace_state},
@@ -40,6 +41,7 @@ pub(crate) struct ScopeData {
     given_up: OnceLock<CancelToken>,
     /// Set if this is a changed copy. Only its original learns later that the caller may give up.
     original: Option<CallScope>,
+    repliers: Repliers,
     /// Zero if this is not a call, but stands for code outside of any actor.
     depth: u32,
 }
@@ -93,6 +95,7 @@ impl CallScope {
             peer,
             given_up: OnceLock::new(),
             original: None,
+            repliers: Repliers::default(),
             depth,
         }))
     }
@@ -147,6 +150,7 @@ impl CallScope {
             peer,
             given_up: OnceLock::new(),
             original: None,
+            repliers: Repliers::default(),
             depth: 0,
         }))
     }
@@ -337,6 +341,12 @@ impl CallScope {
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
         self.0.header.deadline
+    }
+
+    /// Returns the actors that have replied to the calls of this method.
+    #[inline]
+    pub(super) fn repliers(&self) -> &Repliers {
+        &self.0.original.as_ref().unwrap_or(self).0.repliers
     }
 
     /// Returns the trace context of the call.

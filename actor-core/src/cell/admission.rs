@@ -61,7 +61,7 @@ impl<S: ActorSystem> Ticket<S> {
 
     /// Removes the job if it has not begun. Returns `false` if it has.
     pub(crate) fn withdraw(&self, asked: &ActorCell<S>) -> bool {
-        self.taker(asked).mailbox.withdraw(self.number).is_some()
+        self.taker(asked).withdraw_given_up(self.number).is_some()
     }
 
     /// Returns the actor whose mailbox holds the job.
@@ -345,12 +345,12 @@ impl<S: ActorSystem> ActorCell<S> {
             // The mailbox of a reentrant actor lets such a call skip the queue.
             call.is_nested = parent.descends_from(|call| self.mailbox.runs(call));
         }
-        let timed = self.note_arrival(call);
+        let arrival = self.note_arrival(call);
         let ticket = self.push(job, mode)?;
-        if let Some(timed) = &timed
+        if let Some(arrival) = arrival
             && let Some(Ticket { number, redirected: None, .. }) = &ticket
         {
-            self.limit_wait(timed, *number);
+            self.limit_wait(arrival, *number);
         }
         Ok(ticket)
     }

@@ -136,7 +136,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     pub fn cancel(&self, call: &CancelToken) {
         let Some(ticket) = call.ticket_at(&**self.0) else { return call.cancel() };
         call.set_cancelled();
-        if let Some(job) = self.0.mailbox.withdraw(ticket) {
+        if let Some(job) = self.0.withdraw_given_up(ticket) {
             let error = job.given_up();
             self.0.refuse(job, error);
         }
@@ -263,7 +263,7 @@ impl<S: ActorSystem> AnyLocal<S> {
 impl<S: ActorSystem> QueuesCalls for ActorCell<S> {
     /// Removes a call from the mailbox, and fails it with `Cancelled`. Its handler is called on another task.
     fn cancel_queued(self: Arc<Self>, ticket: u64) {
-        let Some(job) = self.mailbox.withdraw(ticket) else { return };
+        let Some(job) = self.withdraw_given_up(ticket) else { return };
         let cell = self.clone();
         let error = job.given_up();
         // Without a runtime the task is dropped, and the handler with it.

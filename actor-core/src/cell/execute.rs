@@ -176,6 +176,7 @@ fn serve<S: ActorSystem>(
             return None;
         }
     };
+    let is_follow_up = header.is_follow_up();
     header.arrive();
     let may_run_now = inline && once.is_none();
     let panics = PanicPolicy::of(&cell.system);
@@ -212,6 +213,7 @@ fn serve<S: ActorSystem>(
     let may_be_shed = !is_one_way && !is_post && !header.is_live() && !info.is_urgent();
     let (receiver, mut parts) = caller.wait_for(header, once);
     parts.may_be_shed = may_be_shed;
+    parts.is_follow_up = is_follow_up;
     let mode = EnqueueMode { inline: inline && caller.cancel.is_some(), ..EnqueueMode::QUEUED };
     match call.enqueue(cell, receiver, parts, mode) {
         Ok(Some(Ticket { number, redirected, .. })) => {

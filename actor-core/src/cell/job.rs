@@ -115,7 +115,7 @@ impl<S: ActorSystem> Envelope<S> {
     }
 
     #[inline(always)]
-    fn call(&self) -> Option<&CallParts> {
+    pub(super) fn call(&self) -> Option<&CallParts> {
         let Self::Job(job) = self else { return None };
         job.head.call.as_deref()
     }

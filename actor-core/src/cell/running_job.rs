@@ -556,6 +556,7 @@ fn is_wanted<S: ActorSystem>(
     let is_overdue = is_late && call.header.deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now);
     // A post is sent until it has run. If it expired, it would only lose its place in the queue.
     if is_overdue && !call.once.as_ref().is_some_and(|once| once.is_post) {
+        cell.end_before_turn(call);
         return Err(Some(call.header.deadline_passed(Outcome::NotExecuted)));
     }
     if call.cancel.as_ref().is_some_and(CancelToken::is_cancelled) {

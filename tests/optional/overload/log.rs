@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
@@ -10,7 +10,10 @@ use actor_testkit::Network;
 use distributed_actor::{ActorRef, MemoryStore, Node, Overflow, SpawnOptions};
 use futures::future::join_all;
 use tokio::time::sleep;
-use tracing::subscriber::DefaultGuard;
+use tracing::{
+    Dispatch,
+    subscriber::{DefaultGuard, NoSubscriber},
+};
 
 use super::{
     Hot, Kind, MS, Plain, SECOND, Service, is_refused,
@@ -27,6 +30,9 @@ struct Log(Arc<Mutex<Vec<String>>>);
 
 impl Log {
     fn capture() -> (Self, DefaultGuard) {
+        // With a single subscriber in the process, a thread without one could turn a line off for all threads.
+        static SECOND_SUBSCRIBER: OnceLock<Dispatch> = OnceLock::new();
+        SECOND_SUBSCRIBER.get_or_init(|| Dispatch::new(NoSubscriber::new()));
         let log = Self::default();
         let writer = log.clone();
         let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone()).finish();

@@ -2,9 +2,11 @@
 
 mod concurrency;
 mod goodput;
+mod jobs;
 mod log;
 mod options;
 mod reports;
+mod requests;
 mod rule;
 pub(crate) mod traffic;
 

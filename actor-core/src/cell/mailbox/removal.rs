@@ -2,7 +2,7 @@
 
 use super::{
     Mailbox, MailboxItem,
-    backlog::{MailboxState, find},
+    backlog::{MailboxState, NO_TICKET, find},
 };
 use crate::{
     cell::sync::MutexGuard,
@@ -18,6 +18,18 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Returns `true` if a job in the queue is `of_kind`, which is called under the lock, for the newest job first.
     pub(crate) fn holds_any(&self, of_kind: impl Fn(&J) -> bool) -> bool {
         self.lock().backlog.as_ref().is_some_and(|backlog| backlog.queue.iter().rev().any(|it| of_kind(&it.job)))
+    }
+
+    /// Calls `look` under the lock, with each job in the queue and its ticket.
+    pub(crate) fn for_each_queued(&self, mut look: impl FnMut(u64, &J)) {
+        let inner = self.lock();
+        let Some(backlog) = &inner.backlog else { return };
+        for queued in &backlog.queue {
+            // A job without a ticket cannot be withdrawn.
+            if queued.ticket != NO_TICKET {
+                look(queued.ticket, &queued.job);
+            }
+        }
     }
 
     /// Returns `true` if a job that was set aside is `of_kind`. Finds none while their conditions are being checked.

@@ -12,13 +12,13 @@ use std::{
     sync::{Arc, MutexGuard},
 };
 
-use actor_wire::{Instant, later, lock, now, runtime::workers};
+use actor_wire::{Instant, lock, now, runtime::workers};
 
 pub(crate) use self::report::Overloads;
 pub use self::report::{OverloadedActor, overloaded_actors};
 use self::{
     report::{Report, report},
-    rule::{Arrival, Cause, Episode},
+    rule::{Arrival, Cause, Rule},
 };
 use super::{ActorCell, Envelope};
 use crate::{
@@ -30,8 +30,7 @@ use crate::{
 /// What a cell knows of its overload.
 #[derive(Default)]
 pub(crate) struct Overload {
-    /// Set while the actor is overloaded.
-    episode: Option<Episode>,
+    rule: Rule,
     /// The queued calls that may have to be refused, by that time and their ticket. Some have left the mailbox.
     due: BTreeMap<(Instant, u64), Arrival>,
     /// The length of `due` after those were last removed.
@@ -44,7 +43,20 @@ pub(crate) struct Overload {
 impl Overload {
     /// Returns why the actor is overloaded, or has been since the last time.
     fn take_cause(&mut self) -> Option<Cause> {
-        self.report.news.take().or(self.episode.as_ref().map(|episode| episode.cause))
+        self.report.news.take().or(self.rule.cause())
+    }
+
+    /// Returns why a call that has waited until `now` is refused, if it is.
+    fn cause_to_refuse(&self, call: Arrival, now: Instant) -> Option<Cause> {
+        if call.limit_at().is_some_and(|at| at <= now) {
+            return Some(Cause::QueueTime);
+        }
+        if self.rule.refuses_at(call)? <= now { Some(Cause::Misses) } else { None }
+    }
+
+    fn note_refusal(&mut self, cause: Cause, now: Instant) {
+        self.report.news = Some(cause);
+        self.rule.note_refusal(cause, now);
     }
 }
 
@@ -57,13 +69,6 @@ pub(super) fn is_late(header: &Header, now: Instant) -> bool {
     left.as_secs() <= header.timeout.as_secs() / 2 && left <= header.timeout / 2
 }
 
-/// A call that is about to be queued, and the times at which it may have to be refused.
-pub(super) struct TimedCall {
-    arrival: Arrival,
-    late_at: Option<Instant>,
-    limit_at: Option<Instant>,
-}
-
 /// Calls that enter the mailbox, and their timer.
 impl<S: ActorSystem> ActorCell<S> {
     /// Returns `false` if no call can be refused for its wait now.
@@ -72,32 +77,32 @@ impl<S: ActorSystem> ActorCell<S> {
         self.mailbox.is_overloaded() || self.system.settings().queue_time_limit().is_some()
     }
 
-    /// Notes that a call arrives. It must not be queued yet, or it would seem to have waited all along.
-    pub(super) fn note_arrival(&self, call: &mut CallParts) -> Option<TimedCall> {
+    /// Notes that a call arrives, and returns it if it may have to be refused. It must not be queued yet, or it would seem to have
+    /// waited all along.
+    pub(super) fn note_arrival(&self, call: &mut CallParts) -> Option<Arrival> {
         if !call.may_be_shed || !self.limits_waits() {
             return None;
         }
         if call.header.deadline.is_none() {
             call.arrived = Some(now());
         }
-        let arrival = Arrival::of(call)?;
-        let is_behind =
-            self.mailbox.is_overloaded() && self.overload_at(now()).episode.as_mut().is_some_and(Episode::note_arrival);
-        let late_at = if is_behind { arrival.late_at() } else { None };
-        let limit_at = self.system.settings().queue_time_limit().map(|limit| later(arrival.at, limit));
-        Some(TimedCall { arrival, late_at, limit_at })
+        let arrival = self.arrival_of(call)?;
+        if self.mailbox.is_overloaded() {
+            self.overload_at(now()).rule.note_arrival(arrival);
+        }
+        Some(arrival)
     }
 
     /// Has the timer check the call that was queued under `ticket`.
-    pub(super) fn limit_wait(&self, call: &TimedCall, ticket: u64) {
+    pub(super) fn limit_wait(&self, call: Arrival, ticket: u64) {
         let mut overload = self.overload();
         // Calls leave the mailbox without a word, so their entries are removed whenever the list has doubled.
         if overload.due.len() > 2 * overload.tidy_length {
             overload.due.retain(|(_, ticket), _| self.mailbox.holds(*ticket));
             overload.tidy_length = overload.due.len();
         }
-        for at in [call.late_at, call.limit_at].into_iter().flatten() {
-            overload.due.insert((at, ticket), call.arrival);
+        for at in [overload.rule.refuses_at(call), call.limit_at()].into_iter().flatten() {
+            overload.due.insert((at, ticket), call);
         }
         self.set_timer(overload);
     }
@@ -137,16 +142,15 @@ impl<S: ActorSystem> ActorCell<S> {
                 break;
             }
             let arrival = first.remove();
-            if let Some(cause) = self.cause_to_refuse(&overload, arrival, now)
+            if let Some(cause) = overload.cause_to_refuse(arrival, now)
                 && let Some(job) = self.mailbox.withdraw(ticket)
             {
-                self.episode(&mut overload, cause).note_refusal(now);
+                self.note_late_refusal(&mut overload, arrival, cause, now);
                 refused.push((job, cause));
             }
         }
         overload.timer = None;
-        self.set_timer(overload);
-        report(self, self.overload());
+        self.announce(overload);
         for (job, cause) in refused {
             self.refuse(job, self.refusal(cause));
         }
@@ -160,30 +164,40 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn check_wait(&self, call: &CallParts, now: Instant) -> Option<SystemError> {
         let front = self.front();
         let queue = front.as_deref().unwrap_or(self);
-        let arrival = Arrival::of(call)?;
-        if !queue.mailbox.is_overloaded() && !self.is_beyond_limit(arrival, now) {
+        let arrival = self.arrival_of(call)?;
+        if !queue.mailbox.is_overloaded() && arrival.limit_at().is_none_or(|at| now < at) {
             return None;
         }
         let mut overload = queue.overload_at(now);
-        let cause = queue.cause_to_refuse(&overload, arrival, now)?;
-        queue.episode(&mut overload, cause).note_refusal(now);
-        report(queue, overload);
+        let cause = overload.cause_to_refuse(arrival, now)?;
+        queue.note_late_refusal(&mut overload, arrival, cause, now);
+        queue.announce(overload);
         Some(queue.refusal(cause))
     }
 
     /// Notes the end of a call that began late. If it has missed its deadline, the actor is behind.
     #[cold]
     pub(super) fn end_late_call(&self, call: &CallParts) {
-        let now = now();
         let is_cancelled = call.cancel.as_ref().is_some_and(CancelToken::is_cancelled);
-        if let Some(arrival) = Arrival::of(call)
-            && arrival.is_missed(now, is_cancelled)
-        {
-            let front = self.front();
-            let queue = front.as_deref().unwrap_or(self);
-            let mut overload = queue.overload_at(now);
-            queue.episode(&mut overload, Cause::Misses).note_miss(arrival, now);
-            report(queue, overload);
+        self.check_end(call, is_cancelled);
+    }
+
+    /// Removes a queued job whose caller has given up.
+    #[cold]
+    pub(super) fn withdraw_given_up(&self, ticket: u64) -> Option<Envelope<S>> {
+        let job = self.mailbox.withdraw(ticket)?;
+        if let Some(call) = job.call() {
+            self.end_before_turn(call);
+        }
+        Some(job)
+    }
+
+    /// Notes that a call has ended before its turn. That is a miss only for a follow-up, because no work is lost with other calls.
+    #[cold]
+    pub(super) fn end_before_turn(&self, call: &CallParts) {
+        if call.is_follow_up && call.may_be_shed && !call.header.timeout.is_zero() {
+            let is_cancelled = true;
+            self.check_end(call, is_cancelled);
         }
     }
 
@@ -192,9 +206,55 @@ impl<S: ActorSystem> ActorCell<S> {
         if job.may_be_shed() {
             let now = now();
             let mut overload = self.overload_at(now);
-            self.episode(&mut overload, Cause::FullMailbox).note_refusal(now);
-            report(self, overload);
+            overload.note_refusal(Cause::FullMailbox, now);
+            self.announce(overload);
         }
+    }
+
+    /// Notes a miss, if a call that ends now has used up its time.
+    fn check_end(&self, call: &CallParts, is_cancelled: bool) {
+        let now = now();
+        if let Some(arrival) = self.arrival_of(call)
+            && arrival.is_missed(now, is_cancelled)
+        {
+            let front = self.front();
+            let queue = front.as_deref().unwrap_or(self);
+            let mut overload = queue.overload_at(now);
+            overload.report.news = Some(Cause::Misses);
+            queue.note_miss(&mut overload, arrival, now);
+            queue.announce(overload);
+        }
+    }
+
+    /// Notes that a call is refused for its wait. Only `queue_time_max` does that to a follow-up, which is as bad as a miss.
+    fn note_late_refusal(&self, overload: &mut Overload, call: Arrival, cause: Cause, now: Instant) {
+        overload.note_refusal(cause, now);
+        if call.is_follow_up {
+            self.note_miss(overload, call, now);
+        }
+    }
+
+    /// Notes a miss, and has the timer check the queued calls that may have to be refused because of it.
+    fn note_miss(&self, overload: &mut Overload, call: Arrival, now: Instant) {
+        let is_stricter = overload.rule.note_miss(call, now);
+        if !is_stricter {
+            return;
+        }
+        self.mailbox.for_each_queued(|ticket, job| {
+            if job.may_be_shed()
+                && let Some(arrival) = job.call().and_then(|call| self.arrival_of(call))
+                && let Some(at) = overload.rule.refuses_at(arrival)
+            {
+                overload.due.insert((at, ticket), arrival);
+            }
+        });
+    }
+
+    /// Lets misses and refusals take effect: on the calls that arrive, on the timer, and on tools and the log. Unlocks the state.
+    fn announce(&self, overload: MutexGuard<'_, Overload>) {
+        self.mailbox.set_overloaded(overload.rule.cause().is_some());
+        self.set_timer(overload);
+        report(self, self.overload());
     }
 
     /// Returns the cell in whose mailbox the calls of this worker wait.
@@ -202,12 +262,8 @@ impl<S: ActorSystem> ActorCell<S> {
         self.owner()?.front()
     }
 
-    /// Returns why a call that has waited until `now` is refused, if it is.
-    fn cause_to_refuse(&self, overload: &Overload, call: Arrival, now: Instant) -> Option<Cause> {
-        if self.is_beyond_limit(call, now) {
-            return Some(Cause::QueueTime);
-        }
-        if overload.episode.as_ref()?.refuses(call, now) { Some(Cause::Misses) } else { None }
+    fn arrival_of(&self, call: &CallParts) -> Option<Arrival> {
+        Arrival::of(call, self.system.settings().queue_time_max)
     }
 
     fn refusal(&self, cause: Cause) -> SystemError {
@@ -215,20 +271,9 @@ impl<S: ActorSystem> ActorCell<S> {
             let limit = self.system.settings().queue_time_max;
             format!("the call has waited {limit:?} for actor {} (see `Limits::queue_time_max`)", self.id)
         } else {
-            format!("actor {} gets more calls than it can serve, and this one has waited for half of its time", self.id)
+            format!("actor {} gets more calls than it can serve, and this one has waited too long", self.id)
         };
         SystemError::Overloaded { what: what.into() }
-    }
-
-    fn is_beyond_limit(&self, call: Arrival, now: Instant) -> bool {
-        self.system.settings().queue_time_limit().is_some_and(|limit| now >= later(call.at, limit))
-    }
-
-    /// Returns the overload that is under way, or begins one. The caller has to [`report`] it.
-    fn episode<'a>(&self, overload: &'a mut Overload, cause: Cause) -> &'a mut Episode {
-        overload.report.news = Some(cause);
-        self.mailbox.set_overloaded(true);
-        overload.episode.get_or_insert_with(|| Episode::new(cause))
     }
 
     /// Locks the state, and ends an overload that is over.
@@ -236,11 +281,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// The mailbox does not report that its last call has left. That stays so until the next call arrives, which comes here first.
     fn overload_at(&self, now: Instant) -> MutexGuard<'_, Overload> {
         let mut overload = self.overload();
-        let do_calls_wait = || self.mailbox.holds_any(Envelope::may_be_shed);
-        if overload.episode.as_mut().is_some_and(|episode| episode.has_ended(do_calls_wait, now)) {
-            overload.episode = None;
-            self.mailbox.set_overloaded(false);
-        }
+        overload.rule.advance(|| self.mailbox.holds_any(Envelope::may_be_shed), now);
+        self.mailbox.set_overloaded(overload.rule.cause().is_some());
         overload
     }
 

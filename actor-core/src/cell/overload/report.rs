@@ -65,7 +65,7 @@ pub fn overloaded_actors<S: ActorSystem>(statistics: &Statistics) -> Vec<Overloa
     let mut actors = Vec::new();
     for cell in listed {
         let Ok(cell) = cell.downcast::<ActorCell<S>>() else { continue };
-        let is_overloaded = cell.overload_at(now()).episode.is_some();
+        let is_overloaded = cell.overload_at(now()).rule.cause().is_some();
         if is_overloaded {
             actors.push(describe(&cell));
         }

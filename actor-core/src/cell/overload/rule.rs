@@ -2,8 +2,12 @@
 //!
 //! A mailbox serves its oldest call first. So under overload each call would begin just before its deadline, and be cut short.
 //!
-//! A call is *late* once it has waited for half of the time that it had on arrival. An actor is *behind* once a call that began
-//! late has missed its deadline. Calls that arrive from then on are refused if they become late.
+//! A call is *late* once it has waited for half of the time that it had on arrival. An actor is *behind* after a *miss*: a call that
+//! began late has missed its deadline, or a follow-up (`call/follow_up.rs`) has not got its turn in time. Calls that arrive from then
+//! on are refused if they become late, except for follow-ups. While those miss, the others are refused sooner.
+//!
+//! A job that keeps some calls in flight never lets the queue run empty. To the actor it looks like an overload, although no call
+//! would fail without the refusals. Only trying can tell the two apart, so being behind runs out some time after the last miss.
 
 use std::{fmt, time::Duration};
 
@@ -14,25 +18,39 @@ use crate::call::{header::Header, parts::CallParts};
 /// An overload lasts at least this long after a refusal. With short deadlines the queue is short, too, and often runs empty by
 /// chance. Each time, further calls would have to miss their deadlines to show that the overload goes on.
 const AFTER_REFUSAL: Duration = Duration::from_millis(400);
+/// The overload of an actor that is not behind ends this long after its last refusal, even if calls still wait.
+const AFTER_REFUSAL_MAX: Duration = Duration::from_secs(5);
+/// An actor stays behind for two timeouts after a miss, and at least this long. A follow-up may have had hardly any time.
+const HOLD_MIN: Duration = Duration::from_secs(2);
+/// Each relapse doubles that time, up to this one.
+const HOLD_MAX: Duration = Duration::from_secs(30);
+/// How often the wait of a first call is halved, which leaves it a sixteenth of its time.
+const HALVINGS_MAX: u32 = 3;
 
 /// When a call has reached its actor's system, and how much time it had then.
 #[derive(Clone, Copy)]
-pub(super) struct Arrival {
-    pub(super) at: Instant,
-    pub(super) timeout: Duration,
+pub(crate) struct Arrival {
+    at: Instant,
+    timeout: Duration,
+    /// The node's `queue_time_max`.
+    limit: Duration,
+    pub(super) is_follow_up: bool,
 }
 
 impl Arrival {
-    pub(super) fn of(call: &CallParts) -> Option<Self> {
+    pub(super) fn of(call: &CallParts, limit: Duration) -> Option<Self> {
         let Header { deadline, timeout, .. } = call.header;
-        let Some(at) = call.arrived else { return Some(Self { at: deadline?.checked_sub(timeout)?, timeout }) };
+        let is_follow_up = call.is_follow_up;
+        let Some(at) = call.arrived else {
+            return Some(Self { at: deadline?.checked_sub(timeout)?, timeout, limit, is_follow_up });
+        };
         let timeout = deadline.map_or(FOR_EVER, |deadline| deadline.saturating_duration_since(at));
-        Some(Self { at, timeout })
+        Some(Self { at, timeout, limit, is_follow_up })
     }
 
-    /// Returns when the call becomes late. A call without a time limit never does, although it may have a deadline in a century.
-    pub(super) fn late_at(self) -> Option<Instant> {
-        if self.timeout < FOR_EVER / 2 { Some(later(self.at, self.timeout / 2)) } else { None }
+    /// Returns when `queue_time_max` ends the call's wait.
+    pub(super) fn limit_at(self) -> Option<Instant> {
+        if self.limit < FOR_EVER { Some(later(self.at, self.limit)) } else { None }
     }
 
     /// Returns `true` if a call that ends at `end` has missed its deadline.
@@ -42,6 +60,11 @@ impl Arrival {
     pub(super) fn is_missed(self, end: Instant, is_cancelled: bool) -> bool {
         let margin = if is_cancelled { self.timeout / 10 } else { Duration::ZERO };
         end >= later(self.at, self.timeout - margin)
+    }
+
+    /// Returns the timeout, or the shorter one with which the call would become late at `queue_time_max`.
+    fn time(self) -> Duration {
+        self.timeout.min(self.limit.saturating_mul(2))
     }
 }
 
@@ -63,11 +86,14 @@ impl fmt::Display for Cause {
     }
 }
 
-/// One overload of an actor. It begins with a miss or a refusal, and ends when no call waits.
-pub(super) struct Episode {
-    /// How it has begun.
-    pub(super) cause: Cause,
+/// The state of the rule for one actor.
+#[derive(Default)]
+pub(super) struct Rule {
+    /// Set while the actor is overloaded, to the way in which that has begun.
+    cause: Option<Cause>,
     behind: Option<Behind>,
+    /// The last time that the actor was behind, and when that has ended.
+    earlier: Option<(Behind, Instant)>,
     last_refusal: Option<Instant>,
     /// `true` if no call was waiting at some time since the last miss or refusal.
     has_caught_up: bool,
@@ -75,55 +101,124 @@ pub(super) struct Episode {
 
 struct Behind {
     since: Instant,
-    /// `true` once a call has arrived since then.
-    has_new_calls: bool,
+    last_miss: Instant,
+    /// How long the actor stays behind after `last_miss`.
+    hold: Duration,
+    /// The call with the shortest timeout that has arrived since the first miss, apart from follow-ups.
+    shortest: Option<Arrival>,
     /// Earlier calls are refused, too, if their timeout is at most this long.
     hopeless_timeout: Duration,
+    /// How often the wait of first calls was halved, and when last.
+    halvings: u32,
+    halved_at: Instant,
 }
 
-impl Episode {
-    pub(super) fn new(cause: Cause) -> Self {
-        Self { cause, behind: None, last_refusal: None, has_caught_up: false }
+impl Rule {
+    /// Returns how the overload has begun, if the actor is overloaded.
+    pub(super) fn cause(&self) -> Option<Cause> {
+        self.cause
     }
 
-    /// Notes that a call which began late has missed its deadline.
-    ///
-    /// One miss does not harm the calls that are queued already. But if misses go on while new calls wait, the queued calls that
-    /// have about as much time would miss as well, and the actor would do nothing useful for a whole timeout.
-    pub(super) fn note_miss(&mut self, call: Arrival, now: Instant) {
+    /// Notes a miss. Returns `true` if calls that are queued already may have to be refused sooner than planned.
+    pub(super) fn note_miss(&mut self, call: Arrival, now: Instant) -> bool {
+        self.cause.get_or_insert(Cause::Misses);
         self.has_caught_up = false;
-        let first = Behind { since: now, has_new_calls: false, hopeless_timeout: Duration::ZERO };
-        let behind = self.behind.get_or_insert(first);
-        if behind.has_new_calls {
-            behind.hopeless_timeout = behind.hopeless_timeout.max(call.timeout.saturating_mul(2));
+        let before = self.behind.as_ref().map(Behind::strictness);
+        let behind = self.behind.get_or_insert_with(|| Behind::begin(self.earlier.take(), now));
+        behind.note_miss(call, now);
+        before != Some(behind.strictness())
+    }
+
+    pub(super) fn note_arrival(&mut self, call: Arrival) {
+        if let Some(behind) = &mut self.behind
+            && !call.is_follow_up
+            && behind.shortest.is_none_or(|shortest| call.timeout < shortest.timeout)
+        {
+            behind.shortest = Some(call);
         }
     }
 
-    /// Notes that a call arrives. Returns `true` if the actor is behind.
-    pub(super) fn note_arrival(&mut self) -> bool {
-        let Some(behind) = &mut self.behind else { return false };
-        behind.has_new_calls = true;
-        true
-    }
-
-    pub(super) fn note_refusal(&mut self, now: Instant) {
+    pub(super) fn note_refusal(&mut self, cause: Cause, now: Instant) {
+        self.cause.get_or_insert(cause);
         self.last_refusal = Some(now);
         self.has_caught_up = false;
     }
 
-    /// Notes whether a call waits, and returns `true` if the overload has ended.
-    pub(super) fn has_ended(&mut self, do_calls_wait: impl FnOnce() -> bool, now: Instant) -> bool {
-        if !self.has_caught_up && do_calls_wait() {
-            return false;
+    /// Notes the time and whether a call waits, and ends what is over.
+    pub(super) fn advance(&mut self, do_calls_wait: impl FnOnce() -> bool, now: Instant) {
+        if self.cause.is_none() {
+            return;
         }
-        self.has_caught_up = true;
-        self.last_refusal.is_none_or(|refusal| now >= later(refusal, AFTER_REFUSAL))
+        if !self.has_caught_up && !do_calls_wait() {
+            self.has_caught_up = true;
+        }
+        let is_calm_for = |time| self.last_refusal.is_none_or(|refusal| now >= later(refusal, time));
+        let has_recovered = self.has_caught_up && is_calm_for(AFTER_REFUSAL);
+        if let Some(behind) = self.behind.take_if(|behind| has_recovered || now >= behind.end()) {
+            let end = behind.end().min(now);
+            self.earlier = Some((behind, end));
+        }
+        if has_recovered || (self.behind.is_none() && is_calm_for(AFTER_REFUSAL_MAX)) {
+            self.cause = None;
+        }
     }
 
-    /// Returns `true` if a call that has waited until `now` is refused for being late.
-    pub(super) fn refuses(&self, call: Arrival, now: Instant) -> bool {
-        let Some(behind) = &self.behind else { return false };
-        let is_late = call.late_at().is_some_and(|late_at| late_at <= now);
-        is_late && (call.at >= behind.since || call.timeout <= behind.hopeless_timeout)
+    /// Returns when a call is refused for being late, if it still waits then and the actor is still behind.
+    pub(super) fn refuses_at(&self, call: Arrival) -> Option<Instant> {
+        let behind = self.behind.as_ref()?;
+        let is_spared = call.is_follow_up || (call.at < behind.since && call.timeout > behind.hopeless_timeout);
+        // A call without a time limit never becomes late, although it may have a deadline in a century.
+        if is_spared || call.time() >= FOR_EVER / 2 {
+            return None;
+        }
+        Some(later(call.at, call.time() / (2 << behind.halvings)))
+    }
+}
+
+impl Behind {
+    /// Begins with a miss. If the `earlier` time has ended only recently, this goes on where that has stopped, and lasts longer.
+    fn begin(earlier: Option<(Self, Instant)>, now: Instant) -> Self {
+        match earlier {
+            Some((earlier, end)) if now < later(end, earlier.hold.saturating_mul(2)) => {
+                let hold = earlier.hold.saturating_mul(2).min(HOLD_MAX);
+                Self { since: now, last_miss: now, hold, halved_at: now, ..earlier }
+            }
+            _ => Self {
+                since: now,
+                last_miss: now,
+                hold: HOLD_MIN,
+                shortest: None,
+                hopeless_timeout: Duration::ZERO,
+                halvings: 0,
+                halved_at: now,
+            },
+        }
+    }
+
+    /// One miss does not harm the calls that are queued already. But if misses go on while new calls wait, the queued calls that
+    /// have about as much time would miss as well, and the actor would do nothing useful for a whole timeout.
+    fn note_miss(&mut self, call: Arrival, now: Instant) {
+        self.last_miss = now;
+        self.hold = self.hold.max(call.time().saturating_mul(2));
+        if let Some(shortest) = self.shortest {
+            // A follow-up has only the rest of its request's time.
+            let timeout = if call.is_follow_up { call.timeout.max(shortest.timeout) } else { call.timeout };
+            self.hopeless_timeout = self.hopeless_timeout.max(timeout.saturating_mul(2));
+        }
+        // The requests that had begun before a halving may still miss, so it takes a timeout to see whether it was enough.
+        let has_had_effect = self.shortest.is_some_and(|shortest| now >= later(self.halved_at, shortest.time()));
+        if call.is_follow_up && (self.halvings == 0 || has_had_effect) {
+            self.halvings = HALVINGS_MAX.min(self.halvings + 1);
+            self.halved_at = now;
+        }
+    }
+
+    /// Returns what decides about the queued calls.
+    fn strictness(&self) -> (u32, Duration) {
+        (self.halvings, self.hopeless_timeout)
+    }
+
+    fn end(&self) -> Instant {
+        later(self.last_miss, self.hold)
     }
 }

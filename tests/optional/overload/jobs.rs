@@ -1,0 +1,101 @@
+//! An overload runs out, although a job keeps its actor's queue from running empty.
+
+use std::{cell::Cell, time::Duration};
+
+use actor_testkit::{Network, seeds};
+use distributed_actor::{ActorRef, Node};
+use futures::future::join_all;
+use tokio::time::{Instant, sleep};
+
+use super::{
+    Kind, MS, SECOND, Service,
+    traffic::{offer, outcome},
+    with_queue_time,
+};
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+struct Scene {
+    node: Node,
+    server: ActorRef<dyn Service>,
+    _client: Node,
+    _network: Network,
+}
+
+impl Scene {
+    async fn new(seed: u64, queue_time_max: Duration) -> Self {
+        let network = Network::seeded(seed);
+        network.latency(MS);
+        let node = network.node_with(|node| with_queue_time(node, queue_time_max)).await;
+        let client = network.node().await;
+        let (local, _) = Kind::ALL[seed as usize % 5].spawn(&node, 1);
+        node.register("server", &local).unwrap();
+        let server = match seed % 3 {
+            0 => local,
+            1 => client.service(node.address(), "server").unwrap(),
+            _ => client.replicas([node.address()], "server").unwrap(),
+        };
+        Self { node, server, _client: client, _network: network }
+    }
+
+    /// Keeps calls of 100 ms in flight until a minute and a half after `trouble`. Checks that all is well after the minute.
+    async fn check_job(&self, in_flight: usize, timeout: Duration, trouble: impl Future<Output = ()>) {
+        let last_failure = Cell::new(None);
+        let is_over = Cell::new(false);
+        let job = join_all((0..in_flight).map(async |_| {
+            while !is_over.get() {
+                if self.server.work(100).timeout(timeout).await.is_err() {
+                    last_failure.set(Some(Instant::now()));
+                }
+            }
+        }));
+        let watch = async {
+            sleep(15 * SECOND).await;
+            assert_eq!(last_failure.get(), None);
+            trouble.await;
+            sleep(MINUTE).await;
+            assert!(last_failure.take().is_some(), "the trouble has had no effect");
+            for _ in 0..30 {
+                assert_eq!(self.node.health(), []);
+                sleep(SECOND).await;
+            }
+            assert_eq!(last_failure.get(), None);
+            is_over.set(true);
+        };
+        tokio::join!(job, watch);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_recovers_within_a_minute_from_one_call_that_takes_4_s_longer() {
+    for seed in seeds(28) {
+        let shapes = [
+            (64, 10_000, Duration::MAX),
+            (80, 10_000, Duration::MAX),
+            (95, 10_000, Duration::MAX),
+            (4, 4300, Duration::MAX),
+            (4, 600, Duration::MAX),
+            (4, 10_000, 500 * MS),
+            (4, 600_000, 500 * MS),
+        ];
+        let (in_flight, timeout, queue_time_max) = shapes[seed as usize % 7];
+        println!("seed {seed}: {in_flight} in flight, {timeout} ms");
+        let scene = Scene::new(seed, queue_time_max).await;
+        scene.check_job(in_flight, timeout * MS, async { scene.server.finish(4100).send().unwrap() }).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_recovers_within_a_minute_from_a_long_overload() {
+    for seed in seeds(3) {
+        let scene = Scene::new(seed, Duration::MAX).await;
+        let overload = async {
+            offer(seed, &[(5 * MINUTE, 20.0)], |_, _| {
+                let server = scene.server.clone();
+                async move { server.work(100).await.map_err(outcome) }
+            })
+            .await;
+        };
+        scene.check_job(64, 10 * SECOND, overload).await;
+    }
+}
