@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     Kind, MS, SECOND, Service,
+    requests::Shop,
     traffic::{offer, outcome},
     with_queue_time,
 };
@@ -18,7 +19,9 @@ const MINUTE: Duration = Duration::from_secs(60);
 struct Scene {
     node: Node,
     server: ActorRef<dyn Service>,
-    _client: Node,
+    /// Set if the job calls the server through it.
+    shop: Option<ActorRef<Shop>>,
+    client: Node,
     _network: Network,
 }
 
@@ -35,7 +38,7 @@ impl Scene {
             1 => client.service(node.address(), "server").unwrap(),
             _ => client.replicas([node.address()], "server").unwrap(),
         };
-        Self { node, server, _client: client, _network: network }
+        Self { node, server, shop: None, client, _network: network }
     }
 
     /// Keeps calls of 100 ms in flight until a minute and a half after `trouble`. Checks that all is well after the minute.
@@ -44,7 +47,11 @@ impl Scene {
         let is_over = Cell::new(false);
         let job = join_all((0..in_flight).map(async |_| {
             while !is_over.get() {
-                if self.server.work(100).timeout(timeout).await.is_err() {
+                let is_done = match &self.shop {
+                    Some(shop) => shop.order(100).timeout(timeout).await.is_ok(),
+                    None => self.server.work(100).timeout(timeout).await.is_ok(),
+                };
+                if !is_done {
                     last_failure.set(Some(Instant::now()));
                 }
             }
@@ -81,6 +88,18 @@ async fn a_job_recovers_within_a_minute_from_one_call_that_takes_4_s_longer() {
         let (in_flight, timeout, queue_time_max) = shapes[seed as usize % 7];
         println!("seed {seed}: {in_flight} in flight, {timeout} ms");
         let scene = Scene::new(seed, queue_time_max).await;
+        scene.check_job(in_flight, timeout * MS, async { scene.server.finish(4100).send().unwrap() }).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_whose_requests_make_three_calls_recovers_within_a_minute() {
+    for seed in seeds(12) {
+        let (in_flight, timeout, queue_time_max) =
+            [(26, 10_000, Duration::MAX), (3, 1000, Duration::MAX), (4, 10_000, 500 * MS), (30, 10_000, Duration::MAX)]
+                [seed as usize % 4];
+        let mut scene = Scene::new(seed, queue_time_max).await;
+        scene.shop = Some(scene.client.spawn_cloned(Shop::new(&scene.server, 3)));
         scene.check_job(in_flight, timeout * MS, async { scene.server.finish(4100).send().unwrap() }).await;
     }
 }

@@ -5,10 +5,11 @@ use std::{
     time::Duration,
 };
 
-use actor_testkit::{Network, seeds};
+use actor_testkit::{Network, RawPeer, seeds};
+use actor_transport::protocol::{Frame, HelloConfig, feature};
 use actor_wire::OnDrop;
 use distributed_actor::{
-    ActorRef, Node, NodeBuilder, Outcome, distributed_actor,
+    ActorId, ActorRef, Limits, MemoryTransport, Node, NodeBuilder, NodeId, Outcome, distributed_actor,
     intercept::{Ended, Intercepted, Interceptor, Rejection},
 };
 use futures::future::join_all;
@@ -20,9 +21,9 @@ use super::{
     with_queue_time,
 };
 
-const TOKEN: &str = "the token of the shop";
+pub(super) const TOKEN: &str = "the token of the shop";
 
-struct Login;
+pub(super) struct Login;
 
 impl Interceptor for Login {
     async fn around(&self, mut call: Intercepted) -> Result<Ended, Rejection> {
@@ -107,6 +108,17 @@ struct Scene {
     _network: Network,
 }
 
+impl Scene {
+    async fn offer(&self, case: Case, load: f64, time: Duration) {
+        offer(case.seed, &[(time, load * self.capacity)], |_, ms| {
+            let shop = self.reference.clone();
+            let ms = ms * self.places;
+            async move { shop.order(ms).timeout(case.timeout).await.map_err(|_| Outcome::Unknown) }
+        })
+        .await;
+    }
+}
+
 impl Case {
     /// Five kinds, four ways and three lengths have no common factor.
     fn draw(seed: u64, is_production: bool, timeout: Duration) -> Self {
@@ -147,13 +159,8 @@ impl Case {
         let scene = self.scene(places).await;
         let start = Instant::now();
         let settled = self.timeout.mul_f64(load / (load - 1.0)) + 2 * self.timeout;
-        let end = settled + (20 * SECOND).max(5 * self.timeout);
-        offer(self.seed, &[(end, load * scene.capacity)], |_, ms| {
-            let shop = scene.reference.clone();
-            let ms = ms * scene.places;
-            async move { shop.order(ms).timeout(self.timeout).await.map_err(|_| Outcome::Unknown) }
-        })
-        .await;
+        let end = settled + (8 * SECOND).max(4 * self.timeout);
+        scene.offer(self, load, end).await;
         self.judge(&scene, start + settled, start + end, &format!("{places} places, load {load}"))
     }
 
@@ -201,17 +208,27 @@ async fn several_calls_in_a_row_keep_their_goodput_if_too_many_clients_order_in_
         let case = Case::draw(seed, seed % 8 < 4, SECOND);
         let scene = case.scene(4).await;
         let start = Instant::now();
-        let end = start + 24 * SECOND;
+        let end = start + 12 * SECOND;
         // Without refusals, each order would take twice its timeout.
         let clients = (0..(2.0 * scene.capacity) as u32).map(async |client| {
             while Instant::now() < end {
                 let _ = scene.reference.order((5 + client % 11) * scene.places).timeout(SECOND).await;
+                sleep(MS).await;
             }
         });
         join_all(clients).await;
         failures.extend(case.judge(&scene, start + 4 * SECOND, end, "in a loop"));
     }
     assert_eq!(failures, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_goodput_stays_although_the_overload_runs_out_from_time_to_time() {
+    let case = Case { steps: 4, ..Case::draw(0, true, SECOND) };
+    let scene = case.scene(1).await;
+    let start = Instant::now();
+    scene.offer(case, 2.0, 70 * SECOND).await;
+    assert_eq!(case.judge(&scene, start + 25 * SECOND, start + 70 * SECOND, "for 70 s"), None);
 }
 
 #[tokio::test(start_paused = true)]
@@ -272,5 +289,40 @@ async fn only_a_call_with_its_methods_deadline_to_an_actor_that_has_replied_is_a
         };
         let (_, refused) = tokio::join!(keeps_waiting, probes);
         assert_eq!(refused, (Ok(false), Ok(true), Ok(true)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_of_an_earlier_release_gets_a_follow_up_without_its_mark() {
+    const FOLLOW_UPS: u64 = 1 << 16;
+    let credential = [&[0, TOKEN.len() as u8, 0], TOKEN.as_bytes()].concat();
+    // Each chain goes on with its one link.
+    let fronts = [
+        (0, [&[0x80, 0], &credential[..], &[1]].concat()),
+        (FOLLOW_UPS, [&credential[..], &[1]].concat()),
+        (FOLLOW_UPS | feature::CREDENTIALS, vec![1]),
+    ];
+    for (lacking, front) in fronts {
+        let memory = MemoryTransport::new();
+        let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
+        let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
+        let mut hello = HelloConfig::new(NodeId::from_bits(7), Limits::default());
+        hello.features = feature::ALL & !lacking;
+        peer.dial(hello).await.unwrap();
+        let backend = ActorRef::remote(&node, ActorId::new(NodeId::from_bits(7), 1));
+        let shop = node.spawn(Shop::new(&backend, 2));
+        let mut chains = Vec::new();
+        let serve = async {
+            while chains.len() < 2 {
+                let received = peer.receive().await.unwrap().unwrap();
+                if let Frame::Call { id, request } = received.frame().unwrap() {
+                    chains.push(request.chain.to_vec());
+                    peer.send(&Frame::Reply { id, thrown: false, total: None, payload: &[] }).await.unwrap();
+                }
+            }
+        };
+        let (ordered, ()) = tokio::join!(shop.order(1), serve);
+        assert!(ordered.is_ok() && chains[1].starts_with(&front), "{ordered:?}, {chains:?}");
+        assert_eq!(chains[0] == chains[1], lacking != 0);
     }
 }

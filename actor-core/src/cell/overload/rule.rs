@@ -20,9 +20,10 @@ use crate::call::{header::Header, parts::CallParts};
 const AFTER_REFUSAL: Duration = Duration::from_millis(400);
 /// The overload of an actor that is not behind ends this long after its last refusal, even if calls still wait.
 const AFTER_REFUSAL_MAX: Duration = Duration::from_secs(5);
-/// An actor stays behind for two timeouts after a miss, and at least this long. A follow-up may have had hardly any time.
+/// An actor stays behind for two timeouts after a miss, and at least this long.
 const HOLD_MIN: Duration = Duration::from_secs(2);
-/// Each relapse doubles that time, up to this one.
+/// Each relapse doubles that time, up to this one. It applies at once after the miss of a follow-up, because each relapse then
+/// leaves many requests half done.
 const HOLD_MAX: Duration = Duration::from_secs(30);
 /// How often the wait of a first call is halved, which leaves it a sixteenth of its time.
 const HALVINGS_MAX: u32 = 3;
@@ -94,6 +95,7 @@ pub(super) struct Rule {
     behind: Option<Behind>,
     /// The last time that the actor was behind, and when that has ended.
     earlier: Option<(Behind, Instant)>,
+    /// When a call was last refused, or a follow-up has missed.
     last_refusal: Option<Instant>,
     /// `true` if no call was waiting at some time since the last miss or refusal.
     has_caught_up: bool,
@@ -123,6 +125,10 @@ impl Rule {
     pub(super) fn note_miss(&mut self, call: Arrival, now: Instant) -> bool {
         self.cause.get_or_insert(Cause::Misses);
         self.has_caught_up = false;
+        if call.is_follow_up {
+            // Requests that have begun together also expire together, and leave the queue empty until their callers try again.
+            self.last_refusal = Some(now);
+        }
         let before = self.behind.as_ref().map(Behind::strictness);
         let behind = self.behind.get_or_insert_with(|| Behind::begin(self.earlier.take(), now));
         behind.note_miss(call, now);
@@ -171,7 +177,10 @@ impl Rule {
         if is_spared || call.time() >= FOR_EVER / 2 {
             return None;
         }
-        Some(later(call.at, call.time() / (2 << behind.halvings)))
+        // The calls that were queued at a halving make way for the requests that are running out of time.
+        let makes_way = behind.halvings > 0 && call.at < behind.halved_at;
+        let halvings = if makes_way { HALVINGS_MAX } else { behind.halvings };
+        Some(later(call.at, call.time() / (2 << halvings)))
     }
 }
 
@@ -200,22 +209,32 @@ impl Behind {
     fn note_miss(&mut self, call: Arrival, now: Instant) {
         self.last_miss = now;
         self.hold = self.hold.max(call.time().saturating_mul(2));
-        if let Some(shortest) = self.shortest {
-            // A follow-up has only the rest of its request's time.
-            let timeout = if call.is_follow_up { call.timeout.max(shortest.timeout) } else { call.timeout };
-            self.hopeless_timeout = self.hopeless_timeout.max(timeout.saturating_mul(2));
+        if self.shortest.is_some() {
+            self.hopeless_timeout = self.hopeless_timeout.max(call.timeout.saturating_mul(2));
         }
-        // The requests that had begun before a halving may still miss, so it takes a timeout to see whether it was enough.
-        let has_had_effect = self.shortest.is_some_and(|shortest| now >= later(self.halved_at, shortest.time()));
-        if call.is_follow_up && (self.halvings == 0 || has_had_effect) {
+        if call.is_follow_up {
+            self.note_miss_of_follow_up(now);
+        }
+    }
+
+    /// A follow-up has only the rest of its request's time, so the timeout of first calls counts instead.
+    fn note_miss_of_follow_up(&mut self, now: Instant) {
+        self.hold = self.hold.max(HOLD_MAX);
+        let mut should_halve = self.halvings == 0;
+        if let Some(first) = self.shortest {
+            self.hopeless_timeout = self.hopeless_timeout.max(first.timeout.saturating_mul(2));
+            // The requests that had begun before a halving may still miss, so it takes a timeout to see whether it was enough.
+            should_halve = should_halve || now >= later(self.halved_at, first.time());
+        }
+        if should_halve {
             self.halvings = HALVINGS_MAX.min(self.halvings + 1);
             self.halved_at = now;
         }
     }
 
     /// Returns what decides about the queued calls.
-    fn strictness(&self) -> (u32, Duration) {
-        (self.halvings, self.hopeless_timeout)
+    fn strictness(&self) -> (u32, Instant, Duration) {
+        (self.halvings, self.halved_at, self.hopeless_timeout)
     }
 
     fn end(&self) -> Instant {
