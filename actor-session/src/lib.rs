@@ -64,6 +64,7 @@ pub use self::{
     byte_stream::ByteStreamId,
     connection_facts::{ConnectionFacts, SessionToken},
     loopback::LoopbackPorts,
+    session::IncompleteRequests,
 };
 pub use self::{
     close::{CloseReason, Fault, Goodbye},

@@ -67,7 +67,7 @@ pub struct Limits {
     /// `inbound_bytes_max` and `stream_bytes_max`.
     ///
     /// This counts partial messages. Each call and cast counts as 1 KiB and its decoded arguments, until its method has returned.
-    /// Beyond half of the limit, the peers that hold the most are refused with `Overloaded`.
+    /// Beyond half of the limit, large calls wait for room, and the peers that hold the most are refused with `Overloaded`.
     pub inbound_bytes_per_node_max: u64,
     /// Maximum number of calls in flight on a connection, in each direction. Further calls wait in order until their
     /// deadline. *Announced.* Default: 65,000; at most 65,536. Nodes up to 0.1.5 have a default of 1,024.
@@ -107,8 +107,8 @@ pub struct Limits {
     /// Maximum memory for data that waits to be sent, on all connections together, in bytes. Default: 128 MiB. Follows twice
     /// each of the two limits above.
     ///
-    /// Beyond half of the limit, calls and casts to the nodes with the most waiting data fail with `Overloaded`, and
-    /// replies to them are replaced by the error `ReplyTooLarge`.
+    /// Beyond half of the limit, calls of methods with long replies wait before they run. Calls and casts to the nodes with the most
+    /// waiting data fail with `Overloaded`, and replies to them are replaced by the error `ReplyTooLarge`.
     pub outbound_bytes_per_node_max: u64,
     /// Maximum number of actors of one peer that this node watches, and of actors of this node that one peer watches.
     /// Default: 65,536.

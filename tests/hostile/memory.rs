@@ -7,7 +7,7 @@ use crate::support;
 use std::{sync::Arc, time::Duration};
 
 use actor_testkit::{Heap, Network, RawPeer};
-use actor_transport::protocol::{CallId, Frame, HelloConfig, Request};
+use actor_transport::protocol::{CallId, ChunkOf, Frame, HelloConfig, Request};
 use distributed_actor::{
     ActorRef, CallError, Limits, MemoryTransport, MethodInfo, Node, NodeId, SystemError, distributed_actor,
 };
@@ -192,6 +192,53 @@ fn replies_that_peers_do_not_read_are_bounded_for_the_node() {
         until_in_time(|| support::sessions(&server) == 1).await;
         drop(peers);
         until_in_time(|| Heap::now().bytes.saturating_sub(before) < 4 * MIB).await;
+    });
+}
+
+/// Each of 150 peers has one call, as an honest client has. It never reads the reply, or never sends the end of the call.
+#[test]
+fn peers_that_hoard_one_large_message_each_are_bounded_and_others_are_served() {
+    isolated_in_virtual_time(async {
+        const LIMIT: usize = 32 * MIB;
+        const CHUNK: [u8; 16 * 1024] = [0; 16 * 1024];
+        for method in ["made", "echo"] {
+            let memory = MemoryTransport::new();
+            let mut limits = Limits::default();
+            limits.inbound_bytes_per_node_max = LIMIT as u64;
+            limits.outbound_bytes_per_node_max = LIMIT as u64;
+            let server = Node::builder().transport(memory.clone()).limits(limits).listen("mem://server");
+            let server = server.start().await.unwrap();
+            let worker = server.spawn(Worker::default());
+            let actor = *worker.id();
+            let before = Heap::now().bytes;
+            let mut peers = JoinSet::new();
+            for number in 0..150 {
+                let mut peer = connect(&memory, &server, 1 + number, method).await;
+                peers.spawn(async move {
+                    let id = CallId { slot: 0, generation: 0 };
+                    let (request, chunks) = match method {
+                        "made" => (RawPeer::request(&actor, 0, &[0x80, 0x80, 0x40]), 0),
+                        _ => (Request { total: Some(1 << 20), ..RawPeer::request(&actor, 0, &CHUNK) }, 62),
+                    };
+                    peer.send(&Frame::Call { id, request }).await.unwrap();
+                    for _ in 0..chunks {
+                        let _ = peer.send(&Frame::Chunk { of: ChunkOf::Call(id), payload: &CHUNK }).await;
+                    }
+                    std::future::pending::<()>().await;
+                });
+            }
+            let client = Node::builder().transport(memory).start().await.unwrap();
+            client.introduce(server.id(), server.addresses());
+            let remote: ActorRef<Worker> = client.resolve(&actor).unwrap();
+            let mut most = 0;
+            for _ in 0..40 {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+                assert_eq!(remote.halve(2).timeout(Duration::from_millis(10)).await.unwrap(), 1);
+                most = most.max(Heap::now().bytes.saturating_sub(before));
+            }
+            // Each connection may also take 128 KiB, and the transport holds as much for it.
+            assert!(most > LIMIT / 2 && most < LIMIT + 150 * 256 * 1024, "{method}: {most} bytes");
+        }
     });
 }
 

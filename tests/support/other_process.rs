@@ -8,7 +8,7 @@ use std::{
     process::{Child, ChildStdout, Command, Stdio},
 };
 
-use distributed_actor::NodeBuilder;
+use distributed_actor::{Node, NodeBuilder};
 
 use crate::support::Worker;
 
@@ -16,12 +16,24 @@ const LISTEN: &str = "TEST_LISTEN";
 
 /// Serves a worker if a test has started this process. The test `processes::the_other_process` has to call this.
 pub(crate) fn serve(builder: impl FnOnce() -> NodeBuilder) {
+    serve_node(
+        |listen| builder().listen(listen),
+        |node| node.register("worker", &node.spawn(Worker::default())).unwrap(),
+    );
+}
+
+/// Serves the actors that `register` adds, if [`Other::start_test`] has started this process. `configure` gets a builder that
+/// has its listener.
+pub(crate) fn serve_with(configure: impl FnOnce(NodeBuilder) -> NodeBuilder, register: impl FnOnce(&Node)) {
+    serve_node(|listen| configure(Node::builder().listen(listen)), register);
+}
+
+fn serve_node(builder: impl FnOnce(String) -> NodeBuilder, register: impl FnOnce(&Node)) {
     let Ok(listen) = env::var(LISTEN) else { return };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
-        let node = builder().listen(listen).start().await.unwrap();
-        let worker = node.spawn(Worker::default());
-        node.register("worker", &worker).unwrap();
+        let node = builder(listen).start().await.unwrap();
+        register(&node);
         println!("\nlistens {} {}", node.address(), node.id());
         std::io::stdout().flush().unwrap();
         // Until the test's process ends, or closes the pipe.
@@ -44,8 +56,13 @@ impl Other {
     }
 
     pub(crate) fn start_with(listen: &str, environment: &[(&str, &str)]) -> Self {
+        Self::start_test("processes::the_other_process", listen, environment)
+    }
+
+    /// Runs the test with this name, which has to serve a node.
+    pub(crate) fn start_test(test: &str, listen: &str, environment: &[(&str, &str)]) -> Self {
         let mut process = Command::new(env::current_exe().unwrap())
-            .args(["processes::the_other_process", "--exact", "--nocapture"])
+            .args([test, "--exact", "--nocapture"])
             .env(LISTEN, listen)
             .envs(environment.iter().copied())
             .stdin(Stdio::piped())

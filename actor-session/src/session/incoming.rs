@@ -21,6 +21,18 @@ use crate::{
     reply_bytes::ReplyBytes,
 };
 
+/// The peer's calls and casts of which only a part has arrived.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct IncompleteRequests {
+    /// The bytes that have arrived.
+    pub received: u64,
+    /// The bytes that are still to come.
+    pub left: u64,
+    /// Set if this is one call, and the peer has no other request on this node.
+    pub deadline_if_alone: Option<Instant>,
+}
+
 impl Session {
     /// Takes a call, or its first chunk. A whole one becomes an event, whose arguments are a slice of `batch`.
     #[inline(always)]
@@ -312,6 +324,24 @@ impl Session {
             }
         }
         Ok(())
+    }
+
+    /// Describes the peer's calls and casts of which only a part has arrived, if there are any.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn incomplete_requests(&self) -> Option<IncompleteRequests> {
+        let calls = self.inbound.incomplete().map(|(_, call)| (&call.assembly, Some(call.head.1)));
+        let casts = self.wire.iter().flat_map(|stream| &stream.partial_casts).flatten();
+        let is_alone = self.inbound.busy() == 1 && self.casts_in.held() == 0;
+        let mut all = IncompleteRequests { received: 0, left: 0, deadline_if_alone: None };
+        for (assembly, deadline) in calls.chain(casts.map(|cast| (&cast.assembly, None))) {
+            if !assembly.is_discarded() {
+                all.received = all.received.saturating_add(assembly.received());
+                all.left = all.left.saturating_add(assembly.left());
+                all.deadline_if_alone = if is_alone { deadline } else { None };
+            }
+        }
+        if all.left > 0 { Some(all) } else { None }
     }
 
     /// Drops all incomplete messages from the peer because memory is short.

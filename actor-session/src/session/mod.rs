@@ -19,6 +19,7 @@ use std::{collections::VecDeque, sync::Arc, task::Waker, time::Duration};
 
 use actor_wire::{EncodeBuffer, Instant, SystemError, later};
 
+pub use self::incoming::IncompleteRequests;
 use self::leaving::Leaving;
 use crate::{
     backlogs::{Backlogs, Load},

@@ -21,7 +21,9 @@ use tokio::sync::{Notify, oneshot};
 use super::{
     HandleRole, Inner, Node, NodeStage, OnDeadLetter,
     actors::{kept::KeptActors, lent::LentActors, table::Actors},
-    calls::{admission::Admit, error_policy::ErrorPolicy, failures::FailureLog, passing::is_noting},
+    calls::{
+        admission::Admit, error_policy::ErrorPolicy, failures::FailureLog, passing::is_noting, reply_room::ReplyLengths,
+    },
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     extension::Extensions,
     guests::{Guest, Guests},
@@ -63,6 +65,7 @@ impl Inner {
         Arc::new(Self {
             inbound: Memory::new(limits.inbound_bytes_per_node_max),
             outbound: Memory::new(limits.outbound_bytes_per_node_max),
+            reply_lengths: ReplyLengths::default(),
             id,
             name,
             addresses,

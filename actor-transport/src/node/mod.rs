@@ -150,6 +150,7 @@ pub(crate) struct Inner {
     inbound: Arc<Memory>,
     /// Memory for data that waits to be sent to peers.
     outbound: Arc<Memory>,
+    reply_lengths: calls::reply_room::ReplyLengths,
     /// The [`NodeStage`].
     state: AtomicU8,
     /// Notified when the node closes.

@@ -3,8 +3,10 @@
 mod concurrency;
 mod goodput;
 mod jobs;
+mod large_messages;
 mod log;
 mod options;
+mod processes;
 mod reports;
 mod requests;
 mod rule;

@@ -17,6 +17,7 @@ pub(crate) mod passing;
 pub(crate) mod pending;
 pub(crate) mod reply;
 pub(crate) mod reply_cell;
+pub(crate) mod reply_room;
 pub(crate) mod request;
 pub(crate) mod running;
 pub(crate) mod send;

@@ -13,6 +13,7 @@ use super::{
     error_policy::opaque_text_of,
     failures::{CallRecord, Served},
     passing::{Passed, noting_into},
+    reply_room::{self, ReplyRoom},
 };
 use crate::{
     node::PeerLink,
@@ -37,6 +38,8 @@ pub struct NodeReply {
     pub(crate) call: CallRecord,
     /// Set if interceptors wait for the end of the call.
     observer: Option<Observer>,
+    /// Set if the reply may be long.
+    pub(super) room: Option<Box<ReplyRoom>>,
     answered: bool,
 }
 
@@ -58,7 +61,7 @@ impl NodeReply {
         if matches!(kind, InboundKind::Cast(_)) {
             link.cast_begun();
         }
-        Self { link, kind, instance, method, call, observer: None, answered: false }
+        Self { link, kind, instance, method, call, observer: None, room: None, answered: false }
     }
 
     /// Has the end of the call reported to its interceptors.
@@ -104,7 +107,9 @@ impl NodeReply {
         let method = self.method.clone();
         // A second `NodeReply` takes over the peer's call. `Cast(None)` is only a placeholder until `once` exists.
         let kind = std::mem::replace(&mut self.kind, InboundKind::Cast(None));
-        let to_peer = Self { link, kind, method, call: CallRecord::NONE, observer: self.observer.take(), ..*self };
+        let room = self.room.take();
+        let to_peer =
+            Self { link, kind, method, call: CallRecord::NONE, observer: self.observer.take(), room, ..*self };
         let once = OnceReply::new(id, move |result| match result {
             Ok(result) => to_peer.send_recorded(result),
             Err(error) => to_peer.fail(error),
@@ -233,7 +238,8 @@ impl NodeReply {
             is_wanted = session.is_wanted(key);
             body.fit(session.reads(), session.agreed().message_length_max);
             let length = body.len() as u64;
-            let limit = self.link.room_for_reply(session, body.len());
+            let has_room = reply_room::admit(&self.link, self.method.hash, self.room.as_deref(), body.len());
+            let limit = if has_room { session.agreed().message_length_max } else { 0 };
             if length > limit {
                 let error = failure.insert(SystemError::ReplyTooLarge { length, limit });
                 return session.reply(key, Reply::System(error.clone()));

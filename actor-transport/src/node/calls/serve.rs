@@ -11,6 +11,7 @@ use super::{
     failures::{CallRecord, report_dropped},
     operation::{NODE_INSTANCE, OPERATION_PREFIX},
     reply::{InboundKind, NodeReply},
+    reply_room,
     serving::{ArrivedCall, PeerRequests},
 };
 use crate::{
@@ -58,7 +59,7 @@ struct ReaderTurn<'a> {
 }
 
 impl ReaderTurn<'_> {
-    /// Serves the events in order, beginning with a call that has waited for a schema. Fails if the peer has said goodbye.
+    /// Serves the events in order, beginning with a call that has waited. Fails if the peer has said goodbye.
     ///
     /// `is_newest` is `false` if the peer has a newer session. Calls and casts are then dropped.
     fn serve(&mut self, is_newest: bool) -> Result<(), CloseReason> {
@@ -78,7 +79,7 @@ impl ReaderTurn<'_> {
             if call.reply.key().is_some_and(|key| cancelled.binary_search(&key).is_ok()) {
                 call.reply.fail(SystemError::Cancelled);
             } else if is_newest && !self.link.is_closed() {
-                self.run(call);
+                self.run(*call);
             }
         }
         let mut served = 0;
@@ -161,18 +162,24 @@ impl ReaderTurn<'_> {
     }
 
     /// Finds the actor and the method of a call, and runs it. The call waits if the peer has to send its version of the
-    /// method first.
+    /// method first, or if there is no room for its reply.
     #[inline(always)]
     fn run(&mut self, mut call: ArrivedCall) {
         let Some(reader) = &mut self.reader else { return };
         let prepared = prepare(self.link, &mut reader.serving, &mut self.last, &mut call);
+        if !self.inner.reply_lengths.are_short(call.reply.method().hash)
+            && let (Ok(()), Some(callee)) = (&prepared, &self.last)
+            && let Some(wait) = reply_room::reserve(self.link, callee.types, &mut call)
+        {
+            return reader.serving.wait_for_room(call, callee.info, wait);
+        }
         let is_intercepted = self.inner.intercepting.is_used();
         match (prepared, &self.last) {
             (Ok(()), Some(callee)) if is_intercepted => {
                 execute_intercepted(self.link, &mut self.reader, callee.info, Ok(callee.clone()), call);
             }
             (Ok(()), Some(callee)) => execute(self.link, &mut self.reader, callee, call),
-            (Ok(()), None) => reader.serving.waiting = Some(call),
+            (Ok(()), None) => reader.serving.waiting = Some(Box::new(call)),
             (Err(error), _) => match call.admitted_as {
                 Some(method) if is_intercepted => {
                     execute_intercepted(self.link, &mut self.reader, method, Err(error), call)

@@ -1,6 +1,11 @@
 //! What a reader remembers to serve its peer: the requests that it has not served yet, and the actors that they call.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
 
 use actor_core::{ActorId, AnyLocal, Header, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
 use actor_wire::{Instant, now};
@@ -9,6 +14,7 @@ use bytes::Bytes;
 use super::{
     encoded::WrittenArguments,
     reply::{InboundKind, NodeReply},
+    reply_room::RoomWait,
     versions::CallerVersions,
 };
 use crate::{
@@ -33,8 +39,11 @@ pub(crate) struct PeerRequests {
     /// Methods that were compared with the peer's.
     checked: Vec<ComparedMethod>,
     versions: CallerVersions,
-    /// The call that waits for the peer's version of its method. Nothing after it is served before.
-    pub(crate) waiting: Option<ArrivedCall>,
+    /// The call that waits for the peer's version of its method, or for room for its reply. Nothing after it is served before.
+    /// Boxed, because each connection has this field.
+    pub(crate) waiting: Option<Box<ArrivedCall>>,
+    /// Set while that call waits for room.
+    room_wait: Option<RoomWait>,
     /// The index in `events` at which the latest read begins. `learn` has seen the events before it.
     learned: usize,
     /// The part of the node's memory that waiting requests take up, in bytes.
@@ -75,6 +84,7 @@ impl PeerRequests {
             checked: Vec::new(),
             versions: CallerVersions::default(),
             waiting: None,
+            room_wait: None,
             learned: 0,
             held_back: 0,
             half: None,
@@ -96,7 +106,51 @@ impl PeerRequests {
 
     /// Returns `true` if there is nothing to serve, because only replies have arrived, or because a call waits.
     pub(crate) fn has_nothing(&self) -> bool {
-        (self.events.is_empty() && self.waiting.is_none()) || self.versions.is_waiting()
+        (self.events.is_empty() && self.waiting.is_none()) || self.is_held_up()
+    }
+
+    fn is_held_up(&self) -> bool {
+        self.versions.is_waiting() || self.room_wait.is_some()
+    }
+
+    /// Lets a call that the hooks have admitted as one of `method` wait for room for its reply.
+    #[cold]
+    pub(super) fn wait_for_room(&mut self, mut call: ArrivedCall, method: &'static MethodInfo, wait: RoomWait) {
+        call.admitted_as = Some(method);
+        call.inline = false;
+        // Short arguments must not keep their read buffer alive, which is not counted.
+        if call.body.len() < LONG_ARGUMENTS {
+            call.body = Bytes::copy_from_slice(&call.body);
+        }
+        let length = call.body.len() as u64;
+        self.link.session.inbound.add(length);
+        self.held_back += length;
+        self.waiting = Some(Box::new(call));
+        self.room_wait = Some(wait);
+    }
+
+    /// Returns `true` if a wait for room has just ended, so that the requests have to be served.
+    #[inline]
+    pub(crate) fn has_got_room(&mut self, cx: &mut Context<'_>) -> bool {
+        self.room_wait.is_some() && self.poll_room(cx)
+    }
+
+    #[cold]
+    fn poll_room(&mut self, cx: &mut Context<'_>) -> bool {
+        let Some(Poll::Ready(room)) = self.room_wait.as_mut().map(|wait| wait.as_mut().poll(cx)) else { return false };
+        self.room_wait = None;
+        if let Some(call) = &mut self.waiting {
+            call.reply.room = Some(room);
+            // Its arguments are counted when they are decoded.
+            let length = call.body.len() as u64;
+            self.link.session.inbound.give_back(length);
+            self.held_back -= length;
+            // The call arrives at its actor only now. This wait says nothing about that actor's load.
+            if let Some(deadline) = call.header.deadline {
+                call.header.timeout = deadline.saturating_duration_since(now());
+            }
+        }
+        true
     }
 
     /// Learns the addresses of the nodes to which the received data refers. This must happen before the data is used.
@@ -114,7 +168,7 @@ impl PeerRequests {
                 _ => {}
             }
         }
-        if self.versions.is_waiting() {
+        if self.is_held_up() {
             self.hold_back();
         }
     }
@@ -137,7 +191,7 @@ impl PeerRequests {
                     continue;
                 }
             };
-            let what = "the node is out of memory for calls that wait for a decision \
+            let what = "the node is out of memory for calls that wait behind another one \
                  (see `Limits::inbound_bytes_per_node_max`)"
                 .into();
             NodeReply::new(self.link.clone(), kind, call).fail(SystemError::Overloaded { what });

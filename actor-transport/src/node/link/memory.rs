@@ -1,9 +1,14 @@
 //! The memory limit that all connections of a node share.
 
+mod line;
+
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
 };
+
+use self::line::Line;
+pub(crate) use self::line::{Parked, Reservation, patience};
 
 /// Bytes that a connection may always hold. Smaller amounts are not worth a comparison with other connections.
 const SMALL: u64 = 16 * 1024;
@@ -13,12 +18,16 @@ const SMALL: u64 = 16 * 1024;
 /// Up to half of the limit, each connection gets what it asks for. Beyond that, the connections that hold the most are
 /// refused: each may hold an eighth of the limit, divided by the number of connections that hold more than 16 KiB. A
 /// connection is never refused its first 16 KiB.
+///
+/// A connection is *modest* if it waits for room for its large messages, or has only one. Such connections may fill all but that
+/// eighth.
 #[derive(Debug)]
 pub(crate) struct Memory {
     limit: u64,
     used: AtomicU64,
     /// Number of connections that hold more than 16 KiB.
     holders: AtomicU64,
+    line: Line,
 }
 
 /// One connection's share of the node's memory, freed on drop.
@@ -28,22 +37,37 @@ pub(crate) struct MemoryShare {
     held: AtomicU64,
     /// The part of `held` that the session has reported.
     reported: AtomicU64,
+    /// How much the connection may hold as a modest one.
+    allowance: AtomicU64,
 }
 
 impl Memory {
     pub(crate) fn new(limit: u64) -> Arc<Self> {
-        Arc::new(Self { limit, used: AtomicU64::new(0), holders: AtomicU64::new(0) })
+        Arc::new(Self { limit, used: AtomicU64::new(0), holders: AtomicU64::new(0), line: Line::default() })
     }
 
     pub(crate) fn share(self: &Arc<Self>) -> Arc<MemoryShare> {
-        Arc::new(MemoryShare { memory: self.clone(), held: AtomicU64::new(0), reported: AtomicU64::new(0) })
+        Arc::new(MemoryShare {
+            memory: self.clone(),
+            held: AtomicU64::new(0),
+            reported: AtomicU64::new(0),
+            allowance: AtomicU64::new(0),
+        })
     }
 
-    /// Returns `true` if a connection may hold `held` bytes while all connections together hold `used`.
-    #[inline]
-    fn allows(&self, held: u64, used: u64) -> bool {
-        let part = || self.limit / 8 / self.holders.load(Ordering::Relaxed).max(1);
-        held <= SMALL || used <= self.limit / 2 || (used <= self.limit && held <= part())
+    /// Returns how much of `used` does not belong to messages that wait for room.
+    fn active(&self, used: u64) -> u64 {
+        used.saturating_sub(self.line.parked.load(Ordering::Relaxed))
+    }
+
+    /// Returns what each of this many connections may hold when memory is short.
+    fn part_among(&self, connections: u64) -> u64 {
+        self.limit / 8 / connections.max(1)
+    }
+
+    /// Returns what modest connections may fill.
+    fn modest_limit(&self) -> u64 {
+        self.limit - self.limit / 8
     }
 }
 
@@ -53,7 +77,7 @@ impl MemoryShare {
         let held = self.held.load(Ordering::Relaxed).saturating_add(bytes);
         let taken = self.memory.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |used| {
             let used = used.saturating_add(bytes);
-            if self.memory.allows(held, used) { Some(used) } else { None }
+            if self.allows(held, used) { Some(used) } else { None }
         });
         if taken.is_ok() {
             self.change_held(bytes);
@@ -70,7 +94,25 @@ impl MemoryShare {
     #[inline]
     pub(crate) fn has_room(&self, bytes: u64) -> bool {
         let held = self.held.load(Ordering::Relaxed).saturating_add(bytes);
-        held <= SMALL || self.memory.allows(held, self.memory.used.load(Ordering::Relaxed).saturating_add(bytes))
+        held <= SMALL || self.allows(held, self.memory.used.load(Ordering::Relaxed).saturating_add(bytes))
+    }
+
+    /// Returns `true` if a modest connection may hold this many more bytes.
+    pub(crate) fn has_room_for_modest(&self, bytes: u64) -> bool {
+        self.memory.used.load(Ordering::Relaxed).saturating_add(bytes) <= self.memory.modest_limit()
+    }
+
+    /// Treats the connection as a modest one while it holds at most `bytes`.
+    pub(crate) fn set_allowance(&self, bytes: u64) {
+        self.allowance.store(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn held(&self) -> u64 {
+        self.held.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn holds_little(&self) -> bool {
+        self.held() <= SMALL
     }
 
     /// Returns `true` if the node uses at most a quarter of its limit, and so is far from refusing anything.
@@ -81,6 +123,7 @@ impl MemoryShare {
     /// Frees bytes that were taken.
     pub(crate) fn give_back(&self, bytes: u64) {
         self.change(bytes.wrapping_neg());
+        self.memory.line.note_freed();
     }
 
     /// Records how many bytes the session holds now, even if the connection may not hold that many. Only one task at a
@@ -92,19 +135,39 @@ impl MemoryShare {
         if bytes.abs_diff(reported) >= SMALL || (bytes == 0 && reported > 0) {
             self.reported.store(bytes, Ordering::Relaxed);
             self.change(bytes.wrapping_sub(reported));
+            if bytes < reported {
+                self.memory.line.note_freed();
+            }
         }
     }
 
     /// Returns `true` if the connection holds more than it may.
     #[inline]
     pub(crate) fn is_exceeded(&self) -> bool {
-        !self.memory.allows(self.held.load(Ordering::Relaxed), self.memory.used.load(Ordering::Relaxed))
+        !self.allows(self.held.load(Ordering::Relaxed), self.memory.used.load(Ordering::Relaxed))
     }
 
     /// Returns `true` if the connection holds more than a little, and all connections together exceed the whole limit.
     #[inline]
     pub(crate) fn is_used_up(&self) -> bool {
         self.held.load(Ordering::Relaxed) > SMALL && self.memory.used.load(Ordering::Relaxed) > self.memory.limit
+    }
+
+    /// Returns `true` if the connection may hold `held` bytes while all connections together hold `used`.
+    #[inline]
+    fn allows(&self, held: u64, used: u64) -> bool {
+        held <= SMALL || used <= self.memory.limit / 2 || self.allows_beyond_half(held, used)
+    }
+
+    #[cold]
+    fn allows_beyond_half(&self, held: u64, used: u64) -> bool {
+        let memory = &self.memory;
+        if used <= memory.modest_limit()
+            && (memory.active(used) <= memory.limit / 2 || held <= self.allowance.load(Ordering::Relaxed))
+        {
+            return true;
+        }
+        used <= memory.limit && held <= memory.part_among(memory.holders.load(Ordering::Relaxed))
     }
 
     /// Adds `change`, which wraps around if it is negative.

@@ -13,6 +13,7 @@ pub(crate) mod shared_session;
 pub(crate) mod takeover;
 #[cfg(all(test, loom))]
 mod tests;
+mod uploads;
 pub(crate) mod writer;
 pub(crate) mod writer_turns;
 
@@ -179,12 +180,15 @@ impl PeerLink {
         self.session.update(SentBy::Writer, run)
     }
 
-    /// Returns how long a reply may be, in bytes. Returns 0 if the data that already waits for the peer leaves no room
-    /// for `length` more bytes.
-    #[inline]
-    pub(crate) fn room_for_reply(&self, session: &Session, length: usize) -> u64 {
-        let limit = session.agreed().message_length_max;
-        if self.session.outbound.has_room(length as u64) { limit } else { 0 }
+    /// Returns how many calls of the peer are queued or running.
+    pub(crate) fn running_calls(&self) -> usize {
+        self.running_count.load(Ordering::Acquire)
+    }
+
+    /// Returns `true` if the peer's messages may wait behind one that has no room. Those of a cluster's member must not, for example,
+    /// or it would seem to be dead.
+    pub(crate) fn may_be_held_up(&self) -> bool {
+        !self.inner.extensions.iter().any(|extension| extension.depends_on(self))
     }
 
     /// Checks that a message may wait until the peer takes it.

@@ -11,7 +11,7 @@ use actor_core::{wake_later, yield_now};
 use actor_wire::{Instant, now};
 use bytes::BytesMut;
 
-use super::{reader_state::ReaderState, shared_session::ReaderStage};
+use super::{reader_state::ReaderState, shared_session::ReaderStage, uploads::Uploads};
 use crate::{
     node::{
         PeerLink,
@@ -65,7 +65,7 @@ fn spawn(reader: Box<ReaderState>, start: ReaderStart) {
 ///
 /// Each pass of the loop processes the data that is there, wakes callers, serves requests, and then waits for more data.
 async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
-    // After a takeover, requests are left that have to be served before more data is processed.
+    // After a takeover, or a wait for room, requests are left that have to be served before more data is processed.
     let mut is_serving = start == ReaderStart::Takeover;
     let link = &reader.guard.link.clone();
     // Set when callers were woken for their replies, until the next read has returned.
@@ -113,7 +113,7 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
                 continue;
             }
         }
-        let ReaderState { inputs: streams, stream, news, .. } = &mut *reader;
+        let ReaderState { inputs: streams, stream, news, serving, uploads, .. } = &mut *reader;
         if stream.is_none() {
             next_retry = 0;
         }
@@ -126,15 +126,22 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
         next_retry = streams.bulk.len();
         // Set if this task has let others run, which begins a new time slice.
         let mut has_yielded = false;
-        let (received_on, received) = poll_fn(|cx| {
-            let received = streams.poll_receive(cx);
+        let received = poll_fn(|cx| {
+            if serving.has_got_room(cx) {
+                return Poll::Ready(None);
+            }
+            let received = if uploads.pauses(link, cx) { Poll::Pending } else { streams.poll_receive(cx) };
             if received.is_pending() {
                 link.session.send_chunks(news);
                 has_yielded = true;
             }
-            received
+            received.map(Some)
         })
         .await;
+        let Some((received_on, received)) = received else {
+            is_serving = true;
+            continue;
+        };
         *stream = received_on;
         // If more data is already there, the woken callers run first. Otherwise, they would wait until all of it is
         // processed.
@@ -170,7 +177,7 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
 ///
 /// Callers whose replies have arrived run afterwards, and send their next calls themselves: see `SentBy::LastCaller`.
 fn take(link: &Arc<PeerLink>, mut reader: Box<ReaderState>) -> AfterServing {
-    let ReaderState { inputs, stream, serving, budget, news, .. } = &mut *reader;
+    let ReaderState { inputs, stream, serving, budget, news, uploads, .. } = &mut *reader;
     let stream = *stream;
     let incoming = inputs.get(stream);
     *budget = ServingBudget::new();
@@ -178,7 +185,7 @@ fn take(link: &Arc<PeerLink>, mut reader: Box<ReaderState>) -> AfterServing {
     let received = link.session.receive(news, |session| {
         let received = session.receive_some(budget.arrived, stream, &mut incoming.bytes);
         incoming.has_more = received == Ok(true);
-        let received = received.and_then(|_| keep_to_share(link, session));
+        let received = received.and_then(|_| keep_to_share(link, session, uploads));
         incoming.waits = stream.is_some_and(|stream| session.bulk_waits(stream));
         if session.is_quiet() && incoming.bytes.is_empty() {
             // An idle connection keeps no large buffer.
@@ -199,8 +206,9 @@ fn take(link: &Arc<PeerLink>, mut reader: Box<ReaderState>) -> AfterServing {
 }
 
 /// Discards incomplete messages if the peer holds more of the node's memory than it may. Fails if that is not enough.
-fn keep_to_share(link: &PeerLink, session: &mut Session) -> Result<(), CloseReason> {
+fn keep_to_share(link: &PeerLink, session: &mut Session, uploads: &mut Uploads) -> Result<(), CloseReason> {
     link.session.inbound.report(session.buffered_bytes());
+    uploads.note_read(link, session);
     if link.session.inbound.is_used_up() || link.session.outbound.is_used_up() {
         session.check_unread_answers()?;
     }

@@ -11,6 +11,7 @@ use bytes::BytesMut;
 use super::{
     guard::{LinkGuard, LinkTask},
     shared_session::Notifications,
+    uploads::Uploads,
 };
 use crate::{
     node::{
@@ -29,6 +30,7 @@ pub(crate) struct ReaderState {
     pub(crate) serving: PeerRequests,
     pub(crate) budget: ServingBudget,
     pub(crate) news: Notifications,
+    pub(super) uploads: Uploads,
 }
 
 impl ReaderState {
@@ -43,6 +45,7 @@ impl ReaderState {
             serving: PeerRequests::new(link.clone()),
             budget: ServingBudget::new(),
             news: Notifications::default(),
+            uploads: Uploads::default(),
         })
     }
 

@@ -296,7 +296,12 @@ impl SharedSession {
             *has_replies = false;
         }
         // Only large messages, and others queued behind them, need the current time.
-        let now = if session.has_lanes() { now() } else { self.begun };
+        let now = if session.has_lanes() {
+            self.outbound.note_progress();
+            now()
+        } else {
+            self.begun
+        };
         session.transmit_all(now, WRITE_LENGTH, &mut outbox.main, &mut outbox.bulk);
         let has_more = session.wants_transmit();
         self.unlock(state, SentBy::NextOperation);

@@ -1,0 +1,215 @@
+//! The line in which connections wait for room for one large message each.
+//!
+//! A connection reserves the room before the message takes it: before it reads an upload (`link/uploads.rs`), or before a method
+//! makes a reply (`calls/reply_room.rs`). Reservations keep the memory below the half at which connections are refused.
+
+use std::{
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use actor_wire::{
+    Instant, OnDrop, later, lock, now,
+    runtime::{sleep_until, timeout},
+};
+use tokio::sync::Notify;
+
+use super::MemoryShare;
+use crate::waiting::wait_for;
+
+/// The first connection in the line is *delayed* each time it has waited this long. The line stands still after twice this time.
+const DELAY: Duration = Duration::from_millis(400);
+
+#[derive(Debug, Default)]
+pub(super) struct Line {
+    /// Held by the first connection. The others get it in the order in which they have come.
+    first: tokio::sync::Mutex<()>,
+    /// Wakes the first connection.
+    freed: Notify,
+    waiters: AtomicU64,
+    /// The bytes that waiting connections hold of the messages for which they wait.
+    pub(super) parked: AtomicU64,
+    reserved: Mutex<Reserved>,
+}
+
+#[derive(Debug, Default)]
+struct Reserved {
+    bytes: u64,
+    count: u64,
+    /// Counts how often all reservations have lapsed.
+    round: u64,
+    /// When a message has last made progress.
+    moved_at: Option<Instant>,
+}
+
+/// Room for the bytes of one message that are still to come, freed on drop.
+pub(crate) struct Reservation {
+    share: Arc<MemoryShare>,
+    bytes: u64,
+    round: u64,
+}
+
+/// The bytes that a connection holds of a message for which it waits. They do not count against the others, or all could wait for
+/// each other.
+pub(crate) struct Parked {
+    share: Arc<MemoryShare>,
+    bytes: u64,
+}
+
+impl Line {
+    #[inline]
+    pub(super) fn note_freed(&self) {
+        if self.waiters.load(Relaxed) > 0 {
+            self.freed.notify_one();
+        }
+    }
+}
+
+impl MemoryShare {
+    /// Reserves room for `bytes`, if that needs no wait. `parked` bytes of the same message have arrived already.
+    pub(crate) fn try_reserve(self: &Arc<Self>, bytes: u64, parked: u64) -> Option<Reservation> {
+        let line = &self.memory.line;
+        let mut reserved = lock(&line.reserved);
+        let waiters = line.waiters.load(Relaxed);
+        // A connection that asks for no more than its part need not wait behind peers that hoard.
+        let rivals = self.memory.holders.load(Relaxed).max(reserved.count + waiters + 1);
+        let is_within_part = self.held() + bytes <= self.memory.part_among(rivals)
+            && self.memory.used.load(Relaxed) + reserved.bytes + bytes <= self.memory.limit;
+        if is_within_part || (waiters == 0 && self.fits(&reserved, bytes, parked)) {
+            Some(self.grant(&mut reserved, bytes))
+        } else {
+            None
+        }
+    }
+
+    /// Waits in the line, and reserves room. `on_delay` is called each time that the line is [delayed](DELAY) by this connection.
+    pub(crate) async fn reserve(
+        self: &Arc<Self>,
+        bytes: impl Fn() -> u64,
+        parked: u64,
+        on_delay: impl Fn(),
+    ) -> Reservation {
+        let line = &self.memory.line;
+        line.waiters.fetch_add(1, Relaxed);
+        let _leave = OnDrop(|| _ = line.waiters.fetch_sub(1, Relaxed));
+        let _first = line.first.lock().await;
+        let try_grant = || {
+            let bytes = bytes();
+            let mut reserved = lock(&line.reserved);
+            if bytes > 0 && !self.fits(&reserved, bytes, parked) {
+                return None;
+            }
+            reserved.moved_at = Some(now());
+            Some(self.grant(&mut reserved, bytes))
+        };
+        loop {
+            match timeout(DELAY, wait_for(&line.freed, &try_grant)).await {
+                Ok(reservation) => return reservation,
+                Err(_) => on_delay(),
+            }
+        }
+    }
+
+    /// Waits until the line stands still. Peers that hoard, or a stuck actor, hold the memory then.
+    pub(crate) async fn standstill(&self) {
+        let mut since = now();
+        loop {
+            sleep_until(later(since, 2 * DELAY).into()).await;
+            let moved_at = lock(&self.memory.line.reserved).moved_at;
+            match moved_at {
+                Some(moved_at) if moved_at > since => since = moved_at,
+                _ => return,
+            }
+        }
+    }
+
+    /// Notes that a large message makes progress, so that its memory will be free in time.
+    #[inline]
+    pub(crate) fn note_progress(&self) {
+        let line = &self.memory.line;
+        if line.waiters.load(Relaxed) > 0 {
+            lock(&line.reserved).moved_at = Some(now());
+        }
+    }
+
+    /// Frees the room of all reservations on the node.
+    pub(crate) fn let_reservations_lapse(&self) {
+        let mut reserved = lock(&self.memory.line.reserved);
+        reserved.bytes = 0;
+        reserved.count = 0;
+        reserved.round += 1;
+    }
+
+    /// Parks bytes that the connection holds. Returns `None` if too many are parked.
+    pub(crate) fn park(self: &Arc<Self>, bytes: u64) -> Option<Parked> {
+        if self.memory.line.parked.load(Relaxed) > self.memory.limit / 2 {
+            return None;
+        }
+        let mut parked = Parked { share: self.clone(), bytes: 0 };
+        parked.set(bytes);
+        Some(parked)
+    }
+
+    fn fits(&self, reserved: &Reserved, bytes: u64, parked: u64) -> bool {
+        let limit = self.memory.limit;
+        let used = self.memory.used.load(Relaxed);
+        let active = self.memory.active(used);
+        // With a low limit, one message may need all of the half.
+        let is_alone = reserved.bytes == 0 && active <= limit / 4;
+        let fits_half = is_alone || active + reserved.bytes + parked + bytes <= limit / 2;
+        fits_half && used + reserved.bytes + bytes <= limit - limit / 4
+    }
+
+    fn grant(self: &Arc<Self>, reserved: &mut Reserved, bytes: u64) -> Reservation {
+        reserved.bytes += bytes;
+        reserved.count += 1;
+        Reservation { share: self.clone(), bytes, round: reserved.round }
+    }
+}
+
+impl Reservation {
+    /// Frees the room beyond `bytes`, because the connection holds that part of the message now.
+    pub(crate) fn shrink_to(&mut self, bytes: u64) {
+        let freed = self.bytes.saturating_sub(bytes);
+        self.bytes -= freed;
+        let mut reserved = lock(&self.share.memory.line.reserved);
+        if reserved.round == self.round {
+            reserved.bytes -= freed;
+        }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        let line = &self.share.memory.line;
+        let mut reserved = lock(&line.reserved);
+        if reserved.round == self.round {
+            reserved.bytes -= self.bytes;
+            reserved.count -= 1;
+        }
+        drop(reserved);
+        line.note_freed();
+    }
+}
+
+impl Parked {
+    pub(crate) fn set(&mut self, bytes: u64) {
+        self.share.memory.line.parked.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+        self.bytes = bytes;
+    }
+}
+
+impl Drop for Parked {
+    fn drop(&mut self) {
+        self.set(0);
+    }
+}
+
+/// Returns how long a call with this deadline may wait for room. It still needs time to run, or to be refused with the reason.
+pub(crate) fn patience(deadline: Instant) -> Duration {
+    let left = deadline.saturating_duration_since(now());
+    left - left / 4
+}
