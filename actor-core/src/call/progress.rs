@@ -31,6 +31,7 @@ use crate::{
         any_result::{AnyResult, Awaited, AwaitedResult},
         encoding::record_with,
     },
+    wake_later,
 };
 
 /// What a poll has to do.
@@ -183,7 +184,23 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let reply = limit_call(system, header.timeout, self.call.send(system, id, encoder, header, cx.waker()));
         drop(entered);
         let has_waker = self.reply.insert(keep_wait(reply, wait)).has_waker();
-        if has_waker { Poll::Pending } else { self.poll_waiting(cx) }
+        if has_waker {
+            return Poll::Pending;
+        }
+        match self.poll_waiting(cx) {
+            Poll::Ready(Err(error)) => self.fail_after_yield(error, cx),
+            polled => polled,
+        }
+    }
+
+    /// Keeps the error of a remote call that has failed at once for the next poll. A loop that retries a server which is down
+    /// would otherwise make a whole budget of calls for each turn of the other tasks.
+    #[cold]
+    fn fail_after_yield(&mut self, error: S::Error, cx: &mut Context<'_>) -> Ended<S> {
+        *self.stage = CallStage::Over;
+        *self.reply = Some(Box::pin(KnownResult(Some(Err(error)))));
+        wake_later([cx.waker().clone()]);
+        Poll::Pending
     }
 
     /// Polls a call that has begun.
@@ -195,7 +212,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let is_late = ended.is_err() && reply.has_failed_late();
         *self.reply = None;
         if *self.stage == CallStage::Over {
-            // `start_and_yield` has counted this result already.
+            // This result was counted before the yield.
             return Poll::Ready(ended);
         }
         let ended = ended.map_err(|error| self.of_protocol(error));
