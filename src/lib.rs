@@ -396,7 +396,7 @@ pub use actor_gateway::{Gateway, GrpcService};
 pub use actor_transport::Live;
 #[cfg(not(target_family = "wasm"))]
 pub use actor_transport::TestContext;
-pub use actor_transport::{Address, Dial, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming};
+pub use actor_transport::{Address, Dial, Limits, Node, NodeBuilder, Publisher, Servers, SlowSubscriber, Streaming};
 #[cfg(all(feature = "pages", not(target_family = "wasm")))]
 pub use transport_websocket::{Login, Pages};
 

@@ -1,5 +1,5 @@
 pub use actor_transport::{
-    Accept, Address, ConnectOver, Connection, Dial, DialTarget, IntoAddress, IntoAddresses, Listener,
+    Accept, Address, ConnectOver, Connection, Dial, DialTarget, IntoAddress, IntoAddresses, IntoServers, Listener,
     MessageConnection, PeerConnection, Proof, Receiver, Refusal, Sender, SessionStats, Transport, TransportError,
     connect_to_any, handshake_connection, message_connection, stream_connection,
 };

@@ -40,6 +40,7 @@ pub use self::{
         cluster,
         foreign::table::{Foreign, ForeignCall},
         gateway::named_actor::NamedActor,
+        services::servers::{IntoServers, Servers},
     },
     node::{
         Node,

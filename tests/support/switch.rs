@@ -26,6 +26,8 @@ use crate::support::Worker;
 
 /// Leads to each listener in turn.
 pub(crate) const BALANCER: &str = "switch://balancer";
+/// Leads to one of [`Wiring::pods`] at random, whether or not it listens.
+pub(crate) const CLUSTER_IP: &str = "switch://cluster-ip";
 /// A host name with an IP address for each of [`Wiring::host`].
 pub(crate) const HOST: &str = "switch://host";
 /// No attempt to connect gets an answer.
@@ -35,6 +37,15 @@ pub(crate) const PROXY: &str = "switch://proxy";
 
 #[derive(Clone, Default)]
 pub(crate) struct Switch(Arc<Mutex<Wiring>>);
+
+/// What becomes of a look-up of [`HOST`].
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Dns {
+    #[default]
+    Works,
+    Fails,
+    Hangs,
+}
 
 #[derive(Default)]
 pub(crate) struct Wiring {
@@ -54,6 +65,10 @@ pub(crate) struct Wiring {
     pub(crate) stalled: BTreeSet<String>,
     /// Where the IP addresses of [`HOST`] lead.
     pub(crate) host: Vec<&'static str>,
+    pub(crate) dns: Dns,
+    pub(crate) pods: Vec<&'static str>,
+    /// Decides which pod is next.
+    pub(crate) seed: u64,
     pub(crate) refusal_time: Duration,
     /// No attempt gets an answer while this is set.
     pub(crate) is_away: bool,
@@ -104,6 +119,7 @@ impl Switch {
 
     /// Connects to a listener, as a program does that makes its own connections.
     pub(crate) async fn open(self, address: &str) -> io::Result<DuplexStream> {
+        let address = if address == CLUSTER_IP { self.draw_pod() } else { address };
         let (listener, is_away, refusal_time) = {
             let mut wiring = self.wiring();
             wiring.attempts += 1;
@@ -127,6 +143,12 @@ impl Switch {
         }
         sleep(refusal_time).await;
         Err(io::ErrorKind::ConnectionRefused.into())
+    }
+
+    fn draw_pod(&self) -> &'static str {
+        let mut wiring = self.wiring();
+        wiring.seed = wiring.seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        wiring.pods[(wiring.seed >> 40) as usize % wiring.pods.len()]
     }
 
     /// Returns the two ends of a line, which has the settings for this listener.
@@ -211,6 +233,12 @@ impl Transport for Switch {
     }
 
     async fn sockets_of(&self, address: &Address) -> Result<Vec<SocketAddr>, TransportError> {
+        let dns = self.wiring().dns;
+        match dns {
+            Dns::Fails if address.as_str() == HOST => return Err(TransportError::Other("the host is unknown".into())),
+            Dns::Hangs if address.as_str() == HOST => std::future::pending().await,
+            _ => {}
+        }
         let count = if address.as_str() == HOST { self.wiring().host.len() } else { 0 };
         // The port tells which address is meant. No socket is ever opened.
         Ok((0..).take(count).map(|port| SocketAddr::from(([127, 0, 0, 1], port))).collect())

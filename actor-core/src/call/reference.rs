@@ -348,16 +348,24 @@ impl<A: ?Sized + Callable> fmt::Display for ActorRef<A> {
 
 impl<A: ?Sized + Callable> Serialize for ActorRef<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let copy = match self.system().internals() {
+            Some(node) => node.fixed_copy(self.id()),
+            None => None,
+        };
+        let id = match &copy {
+            Some((id, _known)) => id,
+            None => self.id(),
+        };
         // A trial encoding is never sent, so it must not keep the actor alive for a receiver.
         if !Trial::meets(self.system()) {
             if self.system().settings().is_standalone && self.is_local() {
                 return Err(S::Error::custom(UNREACHABLE));
             }
-            self.system().reference_encoded(self.id());
+            self.system().reference_encoded(id);
         }
-        match &self.system().internals().and_then(|node| node.encoded_id(self.id())) {
+        match &self.system().internals().and_then(|node| node.encoded_id(id)) {
             Some(id) => id.serialize(serializer),
-            None => self.id().serialize(serializer),
+            None => id.serialize(serializer),
         }
     }
 }

@@ -42,6 +42,10 @@ pub trait Internals<S: ActorSystem> {
     /// Returns `None` if `id` is encoded unchanged.
     fn encoded_id(&self, id: &S::ActorId) -> Option<S::ActorId>;
 
+    /// Returns the id to encode for a reference whose servers the program can change, and what keeps that id known. It stands for
+    /// the servers of this moment. Returns `None` for all other references.
+    fn fixed_copy(&self, id: &S::ActorId) -> Option<(S::ActorId, Hold)>;
+
     /// Returns `true` if the node has stopped its actors because its last handle was dropped. Errors then say so.
     fn was_dropped(&self) -> bool;
 

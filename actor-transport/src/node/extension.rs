@@ -129,6 +129,11 @@ pub(crate) trait Route: Send + Sync {
         None
     }
 
+    /// Returns the id that is encoded in place of one that only this node understands, and what keeps that known.
+    fn fixed_copy(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<(ActorId, Hold)> {
+        None
+    }
+
     /// Returns the name or the key that interceptors see of the id.
     fn name_of(&self, id: &ActorId) -> TargetName {
         TargetName::default()

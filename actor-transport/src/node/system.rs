@@ -249,6 +249,10 @@ impl Internals<Self> for Node {
         self.alias_of(id)
     }
 
+    fn fixed_copy(&self, id: &ActorId) -> Option<(ActorId, Hold)> {
+        self.inner.extensions.route(id)?.fixed_copy(&self.inner, id)
+    }
+
     fn was_dropped(&self) -> bool {
         self.inner.was_dropped.load(Ordering::Relaxed)
     }

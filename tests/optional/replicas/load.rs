@@ -112,7 +112,7 @@ async fn calls_go_around_a_slow_or_stuck_server_until_it_recovers() {
             assert!(failed * 100 <= records.len(), "{failed} of {}: {clients} clients, {slowness}", records.len());
 
             scene.fleet.gauges[0].slowness.store(0, SeqCst);
-            scene.offer(0.6, if clients == 1 { 6 } else { 30 }, SECOND).await;
+            scene.offer(0.05, 80, SECOND).await;
             scene.fleet.take_counts();
             scene.offer(0.6, 5, SECOND).await;
             scene.fleet.assert_even(3);

@@ -2,18 +2,23 @@
 
 mod attempts;
 mod avoidance;
+mod behind;
+mod lists;
 mod load;
 mod outages;
+mod proxies;
 mod readiness;
 mod references;
 mod reports;
+mod shares;
 mod transports;
 mod users;
 
 use std::{
+    hash::{DefaultHasher, Hash, Hasher},
     sync::{
         Arc, Mutex,
-        atomic::{AtomicU32, AtomicUsize, Ordering::SeqCst},
+        atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::SeqCst},
     },
     time::Duration,
 };
@@ -36,6 +41,10 @@ struct Gauges {
     begun: AtomicUsize,
     /// Work takes this many times longer than its caller says, in addition.
     slowness: AtomicU32,
+    /// How many of a hundred orders fail at once.
+    error_percentage: AtomicU32,
+    panics: AtomicBool,
+    orders: AtomicUsize,
 }
 
 #[derive(Clone, Default)]
@@ -47,6 +56,29 @@ impl Clerk {
     async fn work(&self, ms: u32) {
         self.0.begun.fetch_add(1, SeqCst);
         sleep(ms * MS * (1 + self.0.slowness.load(SeqCst))).await;
+    }
+
+    #[distributed]
+    async fn order(&self, ms: u32) -> Result<(), String> {
+        assert!(!self.0.panics.load(SeqCst), "on purpose");
+        let mut hasher = DefaultHasher::new();
+        (self.0.orders.fetch_add(1, SeqCst), ms).hash(&mut hasher);
+        if hasher.finish() % 100 < u64::from(self.0.error_percentage.load(SeqCst)) {
+            self.0.begun.fetch_add(1, SeqCst);
+            return Err("the database is down".into());
+        }
+        self.work(ms).await;
+        Ok(())
+    }
+
+    /// Returns a number each second.
+    #[distributed]
+    fn subscribe(&self) -> Streaming<u32> {
+        self.0.begun.fetch_add(1, SeqCst);
+        Streaming::new(futures::stream::unfold(0, async |number| {
+            sleep(SECOND).await;
+            Some((number, number + 1))
+        }))
     }
 
     #[distributed(idempotent)]
@@ -62,12 +94,6 @@ impl Clerk {
         }
         self.work(ms).await;
         sum
-    }
-
-    #[distributed(idempotent)]
-    fn panic(&self) {
-        self.0.begun.fetch_add(1, SeqCst);
-        panic!("on purpose");
     }
 
     #[distributed]
@@ -101,6 +127,19 @@ impl Fleet {
         fleet.switch.wiring().host = ADDRESSES[..count].into();
         for place in 0..count {
             fleet.start(place).await;
+        }
+        fleet
+    }
+
+    /// Starts servers that take any number of calls at once.
+    async fn cloned(count: usize) -> Self {
+        let fleet = Self::of(count).await;
+        for (place, gauges) in fleet.gauges[..count].iter().enumerate() {
+            // Each server has errors of its own.
+            gauges.orders.store(place << 20, SeqCst);
+            let server = fleet.server(place);
+            server.unregister("clerk");
+            server.register("clerk", &server.spawn_cloned(Clerk(gauges.clone()))).unwrap();
         }
         fleet
     }
@@ -148,14 +187,18 @@ impl Fleet {
 
     /// Returns the reference of a new client, to the list of the servers.
     async fn listed(&self) -> ActorRef<Clerk> {
-        self.switch.client().await.replicas(ADDRESSES[..self.count].to_vec(), "clerk").unwrap()
+        self.seeded_client().await.replicas(ADDRESSES[..self.count].to_vec(), "clerk").unwrap()
     }
 
     async fn named(&self) -> ActorRef<Clerk> {
-        // A client draws its servers by its id, so a fixed one makes the run repeatable.
+        self.seeded_client().await.replicas(HOST, "clerk").unwrap()
+    }
+
+    /// A client draws its servers by its id, so a fixed one makes the run repeatable.
+    async fn seeded_client(&self) -> Node {
         let half = self.named_clients.fetch_add(1, SeqCst) as u128 + 1;
         let id = NodeId::from_bits(half << 64 | half);
-        self.switch.builder().id(id).start().await.unwrap().replicas(HOST, "clerk").unwrap()
+        self.switch.builder().id(id).start().await.unwrap()
     }
 
     /// Returns how many methods each server has begun since this was last called.

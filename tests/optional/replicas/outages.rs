@@ -1,6 +1,12 @@
 //! Servers that are down, and come back.
 
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
+    time::Duration,
+};
 
 use distributed_actor::{ActorRef, Limits, Streaming, SystemError};
 use futures::future::join_all;
@@ -9,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::{ADDRESSES, Clerk, Fleet, MS, SECOND, work};
 use crate::{
     support::system,
-    switch::{BALANCER, SILENT},
+    switch::{BALANCER, Dns, SILENT},
 };
 
 #[tokio::test(start_paused = true)]
@@ -157,4 +163,75 @@ async fn the_log_has_one_line_when_a_server_is_down_and_one_when_it_is_back() {
     fleet.start(0).await;
     sleep(5 * SECOND).await;
     assert_eq!(lines(), before + 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_fail_at_once_after_all_servers_have_fallen_silent() {
+    for (servers, offset) in [(2, 0), (3, 70), (4, 130)] {
+        let fleet = Fleet::of(servers).await;
+        for clerk in [fleet.listed().await, fleet.named().await] {
+            work(&clerk, 10).await;
+            for address in ADDRESSES {
+                fleet.switch.wiring().stalled.insert(address.into());
+                sleep(offset * MS).await;
+            }
+            let call = async |number: u32| {
+                sleep(number * 97 * MS).await;
+                let begun = Instant::now();
+                clerk.work(1).await.unwrap_err();
+                begun.elapsed()
+            };
+            // The connections last 5 s, and so do the first dials.
+            let times = join_all((0..900).map(call)).await;
+            assert_eq!(times[120..].iter().filter(|time| !time.is_zero()).count(), 0, "{servers}");
+            fleet.switch.wiring().stalled.clear();
+            sleep(6 * SECOND).await;
+            work(&clerk, 1).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_fails_at_once_yields_its_thread() {
+    let fleet = Fleet::of(1).await;
+    let client = fleet.switch.client().await;
+    let plain = client.lookup(ADDRESSES[0], "clerk").await.unwrap();
+    fleet.crash(0);
+    sleep(SECOND).await;
+    for clerk in [plain, fleet.listed().await] {
+        let clerk: ActorRef<Clerk> = clerk;
+        let turns = Arc::new(AtomicUsize::new(0));
+        let counter = turns.clone();
+        let other = tokio::spawn(async move {
+            loop {
+                counter.fetch_add(1, SeqCst);
+                tokio::task::yield_now().await;
+            }
+        });
+        let retries = async move {
+            for _ in 0..1000 {
+                clerk.work(1).await.unwrap_err();
+            }
+        };
+        tokio::spawn(retries).await.unwrap();
+        other.abort();
+        assert!(turns.load(SeqCst) >= 900, "{turns:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_restarts_while_its_host_name_has_no_answer_is_used_again() {
+    for dns in [Dns::Fails, Dns::Hangs] {
+        let fleet = Fleet::of(3).await;
+        let clerk = fleet.named().await;
+        work(&clerk, 1).await;
+        fleet.switch.wiring().dns = dns;
+        fleet.server(0).shutdown().await;
+        fleet.switch.reset_at(ADDRESSES[1]);
+        sleep(6 * SECOND).await;
+        fleet.start(0).await;
+        sleep(2 * SECOND).await;
+        work(&clerk, 150).await;
+        fleet.assert_even(3);
+    }
 }

@@ -57,7 +57,7 @@ struct Miss {
 
 impl<'a> AddressSearch<'a> {
     pub(super) fn new(service: &'a Service) -> Self {
-        let untried = AtomicUsize::new(service.role.addresses.len());
+        let untried = AtomicUsize::new(service.role.addresses().len());
         Self { service, failed: watch::Sender::new(0), untried, causes: Mutex::default() }
     }
 
@@ -67,7 +67,7 @@ impl<'a> AddressSearch<'a> {
     /// # Errors
     /// Fails if all addresses have failed permanently.
     pub(super) async fn run(&self, first: usize) -> Result<Option<Holder>, SystemError> {
-        let addresses = &self.service.role.addresses;
+        let addresses = self.service.role.addresses();
         let in_order = addresses.iter().enumerate().cycle().skip(first).take(addresses.len());
         let attempts = (0..).zip(in_order).map(|(turn, (position, address))| self.try_address(turn, position, address));
         first_success(attempts.collect(), Duration::ZERO)

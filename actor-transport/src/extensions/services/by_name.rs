@@ -7,6 +7,7 @@ use actor_core::{__macro::methods_of, ActorRef, Callable, SystemError};
 use super::{
     Services, SharedRole,
     role::{ExpectedType, Role, RoleKind},
+    servers::{GivenServers, IntoServers},
 };
 use crate::{Address, IntoAddresses, Node, node::extension::Extension};
 
@@ -63,15 +64,16 @@ impl Node {
     ///
     /// It takes the same addresses as [`service`](Self::service), and a host name stands for all of its IP addresses. The
     /// reference connects to all servers at its first call. While it is in use, it dials those that are down, and
-    /// resolves host names every 5 s. **Its requests have no order.**
+    /// resolves host names every 5 s. For a list that changes, or for a load balancer, pass [`Servers`](crate::Servers).
+    /// **Its requests have no order.**
     ///
-    /// - **Calls** go to the less busy of two servers that are drawn at random. A call that a server cannot take goes to
+    /// - **Calls** prefer the servers that have few of them, and reply quickly. A call that a server cannot take goes to
     ///   another one, within its deadline. So does a call of a `#[distributed(idempotent)]` method whose server is lost.
     ///   Any other call never runs twice. After an attempt that may have run, the outcome is never `NotExecuted`.
     /// - **If no server is left,** a call fails at once with the reason, such as `Connect` or `UnknownName`. So a
     ///   single address is useful, too: its calls fail while the server is down, and work again after a restart.
-    /// - **A server that times out or is overloaded** is avoided, unless all are. It gets a call now and then, and is
-    ///   back with its next reply.
+    /// - **A server that is slow, or keeps returning errors,** gets few calls, unless all are alike. It is tried again within
+    ///   about a minute. One that is [not ready](Self::not_ready) gets none while another one is ready.
     /// - **One-way messages** go to the servers in turn, and are not repeated once they have left.
     /// - **Streams** end with their connection. A call with a stream among its arguments is sent only once.
     /// - **Monitors and links** only log a warning, and `kill` fails with `Unauthorized`. `stop` and `terminated` do
@@ -88,10 +90,15 @@ impl Node {
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/replicas.md"))]
     pub fn replicas<A: Callable<System = Node> + ?Sized + 'static>(
         &self,
-        addresses: impl IntoAddresses,
+        servers: impl IntoServers,
         name: &str,
     ) -> Result<ActorRef<A>, SystemError> {
-        self.refer_to_role(RoleKind::Replicas, addresses, name)
+        match servers.into_servers() {
+            GivenServers::Fixed(addresses) => self.refer_to_role(RoleKind::Replicas, addresses, name),
+            GivenServers::Changing(servers) => {
+                self.refer_to(&|expected| servers.share_role(&self.inner, name, expected))
+            }
+        }
     }
 
     /// Returns the actor that is [registered](Node::register) under `name` on this node, which need not listen.
@@ -115,10 +122,20 @@ impl Node {
         addresses: impl IntoAddresses,
         name: &str,
     ) -> Result<ActorRef<A>, SystemError> {
-        let expected = ExpectedType { name: type_name::<A>(), methods: methods_of::<A>() };
         // The node holds the closure weakly, so this variable keeps it until the role does.
         let _closure = addresses.to_dial().map(|dial| dial.lend_to(&self.inner)).transpose()?;
-        let shared = self.share_role(kind, addresses.into_addresses()?, name, expected)?;
+        let addresses = addresses.into_addresses()?;
+        self.refer_to(&|expected| self.share_role(kind, &addresses, name, expected))
+    }
+
+    /// Returns a reference to the role that `share` finds or makes.
+    fn refer_to<A: Callable<System = Node> + ?Sized + 'static>(
+        &self,
+        share: &dyn Fn(ExpectedType) -> Result<SharedRole, SystemError>,
+    ) -> Result<ActorRef<A>, SystemError> {
+        let expected = ExpectedType { name: type_name::<A>(), methods: methods_of::<A>() };
+        let shared = share(expected)?;
+        shared.role().expect_also(expected);
         // The reference holds the role from now on.
         let reference = ActorRef::remote(self, shared.role().id);
         shared.role().note_made();
@@ -129,15 +146,13 @@ impl Node {
     fn share_role(
         &self,
         kind: RoleKind,
-        addresses: Vec<Address>,
+        addresses: &[Address],
         name: &str,
         expected: ExpectedType,
     ) -> Result<SharedRole, SystemError> {
         let inner = &self.inner;
-        Role::check(inner, &addresses, name)?;
-        let id = kind.id_for(&addresses, name);
-        let shared = Services::of(inner).get_or_add(id, || Role::new(inner, id, addresses, name, Some(expected)));
-        shared.role().expect_also(expected);
-        Ok(shared)
+        Role::check(inner, addresses, name)?;
+        let id = kind.id_for(addresses, name);
+        Ok(Services::of(inner).get_or_add(id, || Role::new(inner, id, addresses.to_vec(), name, Some(expected))))
     }
 }

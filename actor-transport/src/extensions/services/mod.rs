@@ -8,6 +8,7 @@ mod offer;
 pub(crate) mod replicas;
 mod role;
 mod search;
+pub(crate) mod servers;
 
 use std::{any::TypeId, sync::Arc, task::Waker, time::Duration};
 
@@ -104,16 +105,14 @@ impl SharedRole {
     }
 
     fn into_hold(self) -> Hold {
-        let role = self.role();
-        role.inner.own_logins.record(|table| table.add_reference(&role.addresses));
+        self.role().add_reference();
         Arc::new(HeldRole(self))
     }
 }
 
 impl Drop for HeldRole {
     fn drop(&mut self) {
-        let role = self.0.role();
-        role.inner.own_logins.record(|table| table.remove_reference(&role.addresses));
+        self.0.role().remove_reference();
     }
 }
 
@@ -189,6 +188,18 @@ impl Route for Services {
 
     fn description(&self, id: &ActorId) -> Option<String> {
         Some(self.get(id)?.role().description())
+    }
+
+    /// Returns replicas with the addresses that a changing list has now.
+    fn fixed_copy(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<(ActorId, Hold)> {
+        let shared = self.get(id)?;
+        let role = shared.role();
+        if !role.is_changing {
+            return None;
+        }
+        let addresses = role.marked_addresses();
+        let id = RoleKind::Replicas.id_for(&addresses, &role.name);
+        Some((id, self.get_or_add(id, || Role::new(inner, id, addresses, &role.name, None)).into_hold()))
     }
 
     fn name_of(&self, id: &ActorId) -> TargetName {

@@ -22,12 +22,21 @@ const SERVICE_INSTANCE: u64 = 0x5e71 << 48;
 const REPLICAS_INSTANCE: u64 = 0x5e72 << 48;
 /// Maximum number of addresses of a role.
 const ADDRESSES_MAX: usize = 64;
+/// Maximum number of addresses of replicas whose list comes from a program's discovery.
+pub(super) const SERVERS_MAX: usize = 1024;
+/// Follows the addresses in a description if each has several servers behind it. Version 0.1.6 takes it for an address that it
+/// cannot dial, and uses the others.
+const BEHIND_MARK: &str = "behind://each";
 
 /// A name, and the addresses at which an actor may have that name.
 pub(super) struct Role {
     pub(super) id: ActorId,
     pub(super) inner: Arc<Inner>,
-    pub(super) addresses: Vec<Address>,
+    listed: Mutex<Listed>,
+    /// `true` if each address has several servers behind it.
+    pub(super) is_behind: bool,
+    /// `true` if the program can change the addresses. The id is then no hash of them.
+    pub(super) is_changing: bool,
     /// The alias of the first guest, if all addresses are connections of guests.
     pub(super) first_guest: Option<NodeId>,
     /// Keeps the closure for which an address stands.
@@ -35,6 +44,14 @@ pub(super) struct Role {
     pub(super) name: String,
     /// `None` if the references have several types, or have come in messages.
     expected: Mutex<Option<ExpectedType>>,
+}
+
+/// The addresses of a role, and what the node's logins have to know when those change.
+struct Listed {
+    addresses: Arc<[Address]>,
+    references: usize,
+    /// The first stamp whose login had not ended at the former addresses.
+    first_stamp: Stamp,
 }
 
 /// Whether a reference stays with one server, or uses all.
@@ -55,10 +72,11 @@ impl Role {
     pub(super) fn new(
         inner: &Arc<Inner>,
         id: ActorId,
-        addresses: Vec<Address>,
+        mut addresses: Vec<Address>,
         name: &str,
         expected: Option<ExpectedType>,
     ) -> Self {
+        let is_behind = addresses.pop_if(|last| last.as_str() == BEHIND_MARK).is_some();
         let closure = addresses.first().and_then(|address| inner.connector.closures.get(address));
         if let Some(closure) = &closure {
             closure.add_service();
@@ -69,10 +87,52 @@ impl Role {
             inner: inner.clone(),
             closure,
             first_guest: inner.first_guest_at(&addresses),
-            addresses,
+            listed: Mutex::new(Listed { addresses: addresses.into(), references: 0, first_stamp: 0 }),
+            is_behind,
+            is_changing: false,
             name: name.into(),
             expected: Mutex::new(expected),
         }
+    }
+
+    /// Lets the program change the addresses.
+    pub(super) fn changing(mut self) -> Self {
+        self.is_changing = true;
+        self.first_guest = None;
+        self
+    }
+
+    pub(super) fn addresses(&self) -> Arc<[Address]> {
+        lock(&self.listed).addresses.clone()
+    }
+
+    /// Replaces the addresses. To the logins, that is a new role followed by the end of the former one.
+    pub(super) fn set_addresses(&self, addresses: &[Address]) {
+        let listed = &mut *lock(&self.listed);
+        let former = std::mem::replace(&mut listed.addresses, addresses.into());
+        let spread = spread_of(&self.id);
+        self.inner.own_logins.record(|table| {
+            listed.first_stamp = listed.first_stamp.max(table.first_at(&former));
+            table.services.add_role(addresses, spread);
+            for _ in 0..listed.references {
+                table.add_reference(addresses);
+                table.remove_reference(&former);
+            }
+            table.note_service(addresses);
+            table.services.remove_role(&former, spread);
+        });
+    }
+
+    pub(super) fn add_reference(&self) {
+        let mut listed = lock(&self.listed);
+        listed.references += 1;
+        self.inner.own_logins.record(|table| table.add_reference(&listed.addresses));
+    }
+
+    pub(super) fn remove_reference(&self) {
+        let mut listed = lock(&self.listed);
+        listed.references -= 1;
+        self.inner.own_logins.record(|table| table.remove_reference(&listed.addresses));
     }
 
     /// Checks the addresses of a reference that the user makes.
@@ -89,10 +149,16 @@ impl Role {
 
     /// Returns the addresses and the name of a reference that was received. Returns `None` unless they hash to `id`.
     pub(super) fn parse<'a>(id: &ActorId, description: &'a str) -> Option<(Vec<Address>, &'a str)> {
-        let (addresses, name) = description.split_once("\0\0")?;
-        let addresses: Vec<Address> =
-            addresses.split('\0').take(ADDRESSES_MAX).map(|address| address.parse().ok()).collect::<Option<_>>()?;
-        if RoleKind::of(id)?.id_for(&addresses, name) == *id { Some((addresses, name)) } else { None }
+        let kind = RoleKind::of(id)?;
+        let (addresses, name) = match description.strip_prefix('\0') {
+            Some(name) if kind == RoleKind::Replicas => ("", name),
+            _ => description.split_once("\0\0")?,
+        };
+        // One more, for the mark.
+        let count_max = if kind == RoleKind::Replicas { SERVERS_MAX + 1 } else { ADDRESSES_MAX };
+        let addresses = addresses.split_terminator('\0').take(count_max);
+        let addresses: Vec<Address> = addresses.map(|address| address.parse().ok()).collect::<Option<_>>()?;
+        if kind.id_for(&addresses, name) == *id { Some((addresses, name)) } else { None }
     }
 
     /// Notes the type of a further reference. If references of different types share the role, none is expected.
@@ -105,17 +171,27 @@ impl Role {
 
     /// Returns the text from which another node can make the same role.
     pub(super) fn description(&self) -> String {
-        describe(&self.addresses, &self.name)
+        describe(&self.marked_addresses(), &self.name)
+    }
+
+    /// Returns the addresses from which [`new`](Self::new) makes a role like this one.
+    pub(super) fn marked_addresses(&self) -> Vec<Address> {
+        with_mark(&self.addresses(), self.is_behind)
     }
 
     /// Records that the program itself has made a reference to the role. Its addresses may then replace a login.
     pub(super) fn note_made(&self) {
-        self.inner.own_logins.record(|table| table.note_service(&self.addresses));
+        let listed = lock(&self.listed);
+        self.inner.own_logins.record(|table| table.note_service(&listed.addresses));
     }
 
     /// Returns the first stamp of the requests whose login has not ended.
     pub(super) fn first_stamp(&self) -> Stamp {
-        self.inner.own_logins.read(|table| table.first_at(&self.addresses))
+        if !self.inner.own_logins.has_any() {
+            return 0;
+        }
+        let listed = lock(&self.listed);
+        self.inner.own_logins.read(|table| table.first_at(&listed.addresses)).max(listed.first_stamp)
     }
 
     pub(super) fn expected(&self) -> Option<ExpectedType> {
@@ -125,7 +201,8 @@ impl Role {
 
 impl Drop for Role {
     fn drop(&mut self) {
-        self.inner.own_logins.record(|table| table.services.remove_role(&self.addresses, spread_of(&self.id)));
+        let addresses = self.addresses();
+        self.inner.own_logins.record(|table| table.services.remove_role(&addresses, spread_of(&self.id)));
         if let Some(closure) = self.closure.take() {
             closure.linger(&self.inner);
         }
@@ -157,6 +234,15 @@ impl RoleKind {
         };
         ActorId::new(NodeId::from_bits(half(0) << 64 | half(1)), instance)
     }
+}
+
+/// Returns the addresses as a description has them.
+pub(super) fn with_mark(addresses: &[Address], is_behind: bool) -> Vec<Address> {
+    let mut marked = addresses.to_vec();
+    if is_behind {
+        marked.extend(BEHIND_MARK.parse::<Address>());
+    }
+    marked
 }
 
 fn spread_of(id: &ActorId) -> Spread {

@@ -105,7 +105,7 @@ impl Service {
         let Some(former) = lock(&self.holder).clone() else { return AddressSearch::new(self).run(0).await };
         let (is_lost, misses, cause) = {
             let mut queue = self.forwarder.queue();
-            let cause = queue.cause.take().or_else(|| self.role.addresses.get(former.address).map(unanswered));
+            let cause = queue.cause.take().or_else(|| self.role.addresses().get(former.address).map(unanswered));
             queue.cause.clone_from(&cause);
             (queue.is_lost, queue.misses, cause)
         };
@@ -151,7 +151,8 @@ impl Service {
     /// is tried meanwhile. Returns an error only if the server refuses the login.
     async fn reconnect(&self, former: &Holder) -> Option<Result<Holder, SystemError>> {
         let inner = &self.role.inner;
-        let address = self.role.addresses.get(former.address)?;
+        let addresses = self.role.addresses();
+        let address = addresses.get(former.address)?;
         let lost = former.answer.link.as_ref().filter(|link| link.is_closed() && !link.has_peer_ended())?;
         if former.is_gone || inner.is_programs(address) || inner.is_denied_by(lost.peer()) {
             return None;

@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// For how long the IP addresses of a host are used to try each of its servers.
-const SOCKETS_TIME: Duration = Duration::from_millis(250);
+pub(super) const SOCKETS_TIME: Duration = Duration::from_millis(250);
 
 type Linked = Result<Arc<PeerLink>, SystemError>;
 
@@ -209,6 +209,12 @@ impl Inner {
             Err(Failure::Replaced(node)) => node,
             Err(failure) => return Err(failure.at(&address.shown())),
         };
+        self.link_to_answering(endpoint, node).await
+    }
+
+    /// Returns the link to a node that has just told its id at an endpoint, and dials it by that id if necessary.
+    pub(super) async fn link_to_answering(self: &Arc<Self>, endpoint: &Endpoint, node: NodeId) -> Linked {
+        let address = &endpoint.address;
         self.connector.known_at.set(endpoint, node);
         if node == self.id {
             return Err(not_connected(&address.shown(), "it is this node itself".into()));
@@ -318,7 +324,7 @@ impl Inner {
 
     /// Begins a session with whichever node has answered at an endpoint, and records that it answers there. Returns
     /// `None` if this node rejects the connection.
-    fn adopt_at(
+    pub(super) fn adopt_at(
         self: &Arc<Self>,
         endpoint: &Endpoint,
         connection: Connected,

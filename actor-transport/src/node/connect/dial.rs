@@ -14,6 +14,7 @@ use actor_wire::{
 };
 
 use super::{
+    by_address::SOCKETS_TIME,
     failure::{Failure, not_connected, unauthorized},
     given::address_of_session,
     handshake::{Connected, NO_NODE, shake_hands},
@@ -439,10 +440,12 @@ async fn try_sockets(
     }
     let transports = &inner.connector.transports;
     let transport = transports.get(address).ok_or_else(|| Failure::Other(transports.none_fits(address)))?;
-    let mut sockets = match socket {
+    // A node that has just told its id is dialed at the same IP address, because the name server may be down.
+    let just_answered = || inner.connector.known_at.socket_of(expected?, address, SOCKETS_TIME);
+    let mut sockets = match socket.or_else(just_answered) {
         // The browser resolves names.
         _ if IN_PAGE => Vec::new(),
-        Some(socket) => vec![*socket],
+        Some(socket) => vec![socket],
         None => timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??,
     };
     // Begin with the IP address at which the node has last answered, and not with the host's other servers.

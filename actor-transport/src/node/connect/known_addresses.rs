@@ -80,6 +80,18 @@ impl KnownAddresses {
         lock(&self.0).answers.get(endpoint).filter(|answer| !answer.is_doubted).map(|answer| answer.node)
     }
 
+    /// Returns the IP address of a host at which a node has answered within `age_max`.
+    pub(super) fn socket_of(&self, node: NodeId, address: &Address, age_max: Duration) -> Option<SocketAddr> {
+        let now = now();
+        for (endpoint, answer) in &lock(&self.0).answers {
+            let is_recent = now < later(answer.at, age_max);
+            if answer.node == node && is_recent && endpoint.address == *address && endpoint.socket.is_some() {
+                return endpoint.socket;
+            }
+        }
+        None
+    }
+
     /// Records that a node has answered at an endpoint. A full table is emptied, which only causes more dials.
     pub(super) fn set(&self, endpoint: &Endpoint, node: NodeId) {
         let answers = &mut lock(&self.0).answers;

@@ -3,6 +3,7 @@
 pub(crate) mod accept;
 pub(crate) mod announced;
 pub(crate) mod backoff;
+pub(crate) mod balanced;
 pub(crate) mod by_address;
 pub(crate) mod catching_up;
 pub(crate) mod closure;

@@ -1,29 +1,34 @@
 //! Chooses the server for a request.
 //!
-//! A call goes to the less busy of two servers that are drawn at random. That needs no look at all servers, and keeps
-//! clients from rushing to the same one.
+//! A call goes to the server with the lowest cost, multiplied by its calls in flight plus one. Messages get no replies from
+//! which to learn, so they go to the servers in turn.
 
 use actor_core::NodeId;
+use actor_wire::{Instant, now};
 
-use super::record::{Record, Verdict};
+use super::{
+    cost::{Record, Tolerance, Verdict, fade_factor},
+    random::Random,
+};
 use crate::node::forwarder::RequestKind;
+
+/// In a large fleet, a call compares only this many servers that are not poor.
+const COMPARED_MAX: usize = 8;
+/// A server with a higher cost is *poor*: it gets no call while a healthy one is idle.
+const FAIR_COST_MAX: f32 = 2.0;
 
 pub(super) struct Balancer {
     /// Sorted by their nodes.
     servers: Vec<Server>,
-    /// The positions of the servers that have the name, and are not avoided.
-    preferred: Vec<usize>,
-    /// The positions of those that have the name, and are avoided.
-    avoided: Vec<usize>,
-    /// The position of a server whose trial is due.
-    trial: Option<usize>,
-    /// Number of choices so far.
-    requests: u64,
+    tolerance: Tolerance,
+    faded_at: Instant,
+    /// Equal servers get one call in each round, in a random order. A fixed order could match a pattern of the calls.
+    round: u64,
     /// Number of replies so far.
     replies: u64,
-    /// Where in a list the search for the next message's server begins.
+    /// Where the search for the next message's server begins.
     turn: usize,
-    random: u64,
+    random: Random,
 }
 
 struct Server {
@@ -33,30 +38,34 @@ struct Server {
     in_flight: usize,
     /// How many of these requests are messages.
     messages: usize,
-    /// The number of the latest request for which it was chosen.
-    latest_request: u64,
+    latest_round: u64,
     latest_reply: u64,
     record: Record,
 }
 
-/// Tells whether a request may go to the server at this entry of the directory.
-type Fits<'a> = &'a dyn Fn(usize) -> bool;
+/// The best server for a request.
+#[derive(Clone, Copy)]
+pub(super) struct Choice {
+    position: usize,
+    pub(super) entry: usize,
+    pub(super) is_poor: bool,
+}
+
+/// Tells whether the server at this entry of the directory is a candidate.
+pub(super) type Fits<'a> = &'a dyn Fn(usize) -> bool;
 
 impl Balancer {
-    pub(super) fn new(seed: u64) -> Self {
-        let mut balancer = Self {
+    pub(super) fn new(mut random: Random) -> Self {
+        Self {
             servers: Vec::new(),
-            preferred: Vec::new(),
-            avoided: Vec::new(),
-            trial: None,
-            requests: 0,
+            tolerance: Tolerance::new(),
+            faded_at: now(),
+            round: 1,
             replies: 0,
-            turn: 0,
-            random: seed,
-        };
-        // Clients that send one message each must not all begin with the same server.
-        balancer.turn = balancer.draw();
-        balancer
+            // Clients that send one message each must not all begin with the same server.
+            turn: random.number() as usize,
+            random,
+        }
     }
 
     /// Sets the servers that have the name, each with its entry in the directory. One with several entries counts once.
@@ -69,69 +78,63 @@ impl Balancer {
             match self.position_of(node) {
                 Ok(position) => self.servers[position].entry = entry,
                 Err(position) => {
-                    let server = Server {
-                        node,
-                        entry,
-                        in_flight: 0,
-                        messages: 0,
-                        latest_request: 0,
-                        latest_reply: 0,
-                        record: Record::default(),
-                    };
+                    let record = Record::default();
+                    let server =
+                        Server { node, entry, in_flight: 0, messages: 0, latest_round: 0, latest_reply: 0, record };
                     self.servers.insert(position, server);
                 }
             }
         }
         self.servers.retain(|server| server.entry.is_some() || server.in_flight > 0);
-        self.trial = None;
-        self.fill_lists();
     }
 
-    /// Chooses a server, and returns its entry. The request counts as in flight there until [`finish`](Self::finish).
-    pub(super) fn choose(&mut self, kind: RequestKind, fits: Fits<'_>) -> Option<usize> {
-        let position = match kind {
-            RequestKind::Call => self.begin_trial(fits).or_else(|| self.less_busy_of_two(fits))?,
-            RequestKind::Message => self.next_in_turn(fits)?,
-            _ => self.less_busy_of_two(fits)?,
-        };
-        self.requests += 1;
-        let server = &mut self.servers[position];
+    pub(super) fn choose(&mut self, kind: RequestKind, fits: Fits<'_>) -> Option<Choice> {
+        if kind == RequestKind::Message { self.next_in_turn(fits) } else { self.cheapest(fits) }
+    }
+
+    /// Counts a request as in flight until [`finish`](Self::finish).
+    pub(super) fn begin(&mut self, choice: Choice, kind: RequestKind) {
+        let server = &mut self.servers[choice.position];
         server.in_flight += 1;
         if kind == RequestKind::Message {
             server.messages += 1;
+            self.turn = choice.position + 1;
+            return;
         }
-        server.latest_request = self.requests;
-        server.entry
+        if server.latest_round == self.round {
+            self.round += 1;
+        }
+        server.latest_round = self.round;
     }
 
-    /// Records the end of a request.
-    pub(super) fn finish(&mut self, node: NodeId, kind: RequestKind, verdict: Verdict) {
+    /// Records the end of a request. `is_ready` tells which servers are.
+    pub(super) fn finish(&mut self, node: NodeId, kind: RequestKind, verdict: Verdict, is_ready: Fits<'_>) {
         let Ok(position) = self.position_of(node) else { return };
         let server = &mut self.servers[position];
         server.in_flight -= 1;
         if kind == RequestKind::Message {
             server.messages -= 1;
         }
-        if matches!(verdict, Verdict::Replied) {
+        if matches!(verdict, Verdict::Replied(_) | Verdict::Failed(_)) {
             self.replies += 1;
             server.latest_reply = self.replies;
         }
-        let was_avoided = server.record.is_avoided();
-        server.record.add(verdict, self.requests);
-        if server.record.is_avoided() != was_avoided {
-            self.fill_lists();
+        server.record.add(verdict, &self.tolerance);
+        if server.record.cost(&self.tolerance) > 1.0 {
+            self.raise_tolerance(is_ready);
         }
     }
 
-    /// Ends the avoidances that have run out, and finds the server that has waited longest for its trial.
-    pub(super) fn review(&mut self) {
+    /// Lets what is known fade. It is done here, so that a call need not read the clock.
+    pub(super) fn review(&mut self, is_ready: Fits<'_>) {
+        let now = now();
+        let factor = fade_factor(now.saturating_duration_since(self.faded_at));
+        self.faded_at = now;
+        self.tolerance.fade(factor);
         for server in &mut self.servers {
-            server.record.review(server.in_flight);
+            server.record.fade(factor);
         }
-        self.fill_lists();
-        let is_due = |position: &usize| self.servers[*position].record.is_due_for_trial(self.requests);
-        let due = self.avoided.iter().copied().filter(is_due);
-        self.trial = due.min_by_key(|position| self.servers[*position].latest_request);
+        self.raise_tolerance(is_ready);
     }
 
     pub(super) fn has(&self, node: NodeId) -> bool {
@@ -140,25 +143,19 @@ impl Balancer {
 
     /// Returns the number of servers that have the name.
     pub(super) fn count(&self) -> usize {
-        self.preferred.len() + self.avoided.len()
-    }
-
-    /// Returns `true` if a request fits no preferred server, and there are avoided ones.
-    pub(super) fn needs_avoided(&self, fits: Fits<'_>) -> bool {
-        !self.avoided.is_empty() && self.first_fit_in(&self.preferred, 0, fits).is_none()
+        self.servers.iter().filter(|server| server.entry.is_some()).count()
     }
 
     pub(super) fn replies(&self) -> u64 {
         self.replies
     }
 
-    /// Tells whether a server outside of `tried` has capacity to spare: it has not failed lately, and is idle or has sent a
-    /// reply with a number above `replies`. Returns `None` until that is known.
-    pub(super) fn has_spare(&self, tried: &[NodeId], replies: u64) -> Option<bool> {
+    /// Tells whether a server has capacity to spare: it has not been overloaded lately, and is idle or has sent a reply with a
+    /// number above `replies`. Returns `None` until that is known.
+    pub(super) fn has_spare(&self, fits: Fits<'_>, replies: u64) -> Option<bool> {
         let mut answer = Some(false);
-        for position in &self.preferred {
-            let server = &self.servers[*position];
-            if tried.contains(&server.node) || server.record.has_failed_lately() {
+        for server in self.servers.iter().filter(|server| server.entry.is_some_and(fits)) {
+            if server.record.was_overloaded_lately() || server.record.is_doubted(&self.tolerance) {
                 continue;
             }
             if server.in_flight == 0 || server.latest_reply > replies {
@@ -174,101 +171,65 @@ impl Balancer {
         self.position_of(node).map_or(0, |position| self.servers[position].messages)
     }
 
-    /// Returns `true` if there is a server at which no message waits, and which has not timed out.
-    pub(super) fn may_have_room(&self) -> bool {
-        self.servers
-            .iter()
-            .any(|server| server.entry.is_some() && server.messages == 0 && server.record.timeouts() == 0)
+    /// Returns `true` if there is a server at which no message waits, and which is not stuck.
+    pub(super) fn may_have_room(&self, fits: Fits<'_>) -> bool {
+        let may_have_room = |server: &Server| server.messages == 0 && !server.record.is_stuck(&self.tolerance);
+        self.servers.iter().any(|server| server.entry.is_some_and(fits) && may_have_room(server))
     }
 
-    fn begin_trial(&mut self, fits: Fits<'_>) -> Option<usize> {
-        let position = self.trial.take_if(|position| self.servers[*position].entry.is_some_and(fits))?;
-        self.servers[position].record.begin_trial(self.requests);
-        Some(position)
-    }
-
-    fn less_busy_of_two(&mut self, fits: Fits<'_>) -> Option<usize> {
-        let one = self.draw();
-        let another = self.draw();
-        let (list, first) = self.first_fit(one, fits)?;
-        if list.len() == 1 {
-            return Some(list[first]);
-        }
-        let distance = 1 + another % (list.len() - 1);
-        let second = self.first_fit_in(list, first + distance, fits).unwrap_or(first);
-        let better = self.better_of(list[first], list[second]);
-        if !self.servers[better].record.is_quiet() {
-            return Some(better);
-        }
-        // Both may be stuck, and no call has timed out yet.
-        let others = list.iter().copied().filter(|position| self.servers[*position].entry.is_some_and(fits));
-        Some(others.fold(better, |best, other| self.better_of(best, other)))
-    }
-
-    fn better_of(&self, first: usize, second: usize) -> usize {
-        if self.servers[second].is_better_than(&self.servers[first]) { second } else { first }
-    }
-
-    fn next_in_turn(&mut self, fits: Fits<'_>) -> Option<usize> {
-        let (list, index) = self.first_fit(self.turn, fits)?;
-        let position = list[index];
-        self.turn = index + 1;
-        Some(position)
-    }
-
-    /// Finds a preferred server that fits, or else an avoided one. Returns its list, and its index there.
-    fn first_fit(&self, start: usize, fits: Fits<'_>) -> Option<(&[usize], usize)> {
-        if let Some(index) = self.first_fit_in(&self.preferred, start, fits) {
-            return Some((&self.preferred, index));
-        }
-        let index = self.first_fit_in(&self.avoided, start, fits)?;
-        Some((&self.avoided, index))
-    }
-
-    /// Goes round a list from the index `start`, and returns the index of the first server that fits.
-    fn first_fit_in(&self, list: &[usize], start: usize, fits: Fits<'_>) -> Option<usize> {
-        let mut round = (start..start + list.len()).map(|index| index % list.len());
-        round.find(|index| self.servers[list[*index]].entry.is_some_and(fits))
-    }
-
-    /// Fills the lists of preferred and avoided servers.
-    fn fill_lists(&mut self) {
-        self.preferred.clear();
-        self.avoided.clear();
-        for (position, server) in self.servers.iter().enumerate() {
-            match (server.entry, server.record.is_avoided()) {
-                (None, _) => {}
-                (Some(_), false) => self.preferred.push(position),
-                (Some(_), true) => self.avoided.push(position),
+    fn cheapest(&mut self, fits: Fits<'_>) -> Option<Choice> {
+        let count = self.servers.len();
+        let start = if count > COMPARED_MAX { self.random.number() as usize % count } else { 0 };
+        let mut best = None;
+        let mut least = f32::INFINITY;
+        let mut compared = 0;
+        for position in (start..count).chain(0..start) {
+            if compared >= COMPARED_MAX && best.is_some_and(|best: Choice| !best.is_poor) {
+                break;
+            }
+            let server = &self.servers[position];
+            let Some(entry) = server.entry else { continue };
+            let cost = server.record.cost(&self.tolerance);
+            let is_poor = cost > FAIR_COST_MAX;
+            if !is_poor {
+                compared += 1;
+            }
+            // Less than one call, so that it only decides between servers that are nearly equal.
+            let lot = (f32::from(server.latest_round == self.round) + self.random.fraction()) / 2.0;
+            let loaded_cost = cost * (server.in_flight as f32 + 1.0 + lot);
+            if loaded_cost < least && fits(entry) {
+                least = loaded_cost;
+                best = Some(Choice { position, entry, is_poor });
             }
         }
+        best
+    }
+
+    /// Returns the next server that does not fail, or else the next one.
+    fn next_in_turn(&self, fits: Fits<'_>) -> Option<Choice> {
+        let count = self.servers.len();
+        let mut first = None;
+        for position in (self.turn..self.turn + count).map(|turn| turn % count) {
+            let Server { entry, record, .. } = &self.servers[position];
+            let Some(entry) = entry.filter(|entry| fits(*entry)) else { continue };
+            let is_poor = record.is_doubted(&self.tolerance) || record.is_stuck(&self.tolerance);
+            let choice = Choice { position, entry, is_poor };
+            if !is_poor {
+                return Some(choice);
+            }
+            first.get_or_insert(choice);
+        }
+        first
+    }
+
+    #[cold]
+    fn raise_tolerance(&mut self, is_ready: Fits<'_>) {
+        let has_ready = self.servers.iter().any(|server| server.entry.is_some_and(is_ready));
+        let is_candidate = |server: &&Server| server.entry.is_some_and(|entry| is_ready(entry) || !has_ready);
+        self.tolerance.raise(self.servers.iter().filter(is_candidate).map(|server| (&server.record, server.in_flight)));
     }
 
     fn position_of(&self, node: NodeId) -> Result<usize, usize> {
         self.servers.binary_search_by_key(&node, |server| server.node)
-    }
-
-    /// Returns a random number of 24 bits. It follows from the seed, so that a simulated run can be repeated.
-    fn draw(&mut self) -> usize {
-        // A linear congruential generator with Knuth's constants. Only its high bits are good.
-        self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 40) as usize
-    }
-}
-
-impl Server {
-    fn is_better_than(&self, other: &Self) -> bool {
-        if self.in_flight != other.in_flight {
-            return self.in_flight < other.in_flight;
-        }
-        if self.record.timeouts() != other.record.timeouts() {
-            return self.record.timeouts() < other.record.timeouts();
-        }
-        // Idle servers take turns. Of two busy ones, that with the older calls may be stuck.
-        if self.in_flight == 0 {
-            self.latest_request < other.latest_request
-        } else {
-            self.latest_request > other.latest_request
-        }
     }
 }

@@ -1,150 +1,170 @@
-//! How a server has done lately, and whether it is avoided.
+//! What a call costs at one server, compared with the others.
 //!
-//! A server that times out or refuses calls is *avoided*: it gets requests only if no other can take them. That ends with
-//! its next reply, or runs out. So that a reply can come, the server gets a single call now and then, its *trial*.
+//! A server has a mean *time*, and a *doubt* that doubles with each error in a row. Each multiplies its cost by as much as it
+//! exceeds the [`Tolerance`]. All of these fade, so a server that gets no calls is tried again.
 
 use std::time::Duration;
 
 use actor_wire::{Instant, now};
 
-/// A trial that times out fails its call, so such trials are rare.
-const AFTER_TIMEOUT: Penalty =
-    Penalty { trial_requests: 200, trial_pause: Duration::from_secs(5), time: Duration::from_secs(60) };
-/// A trial that is refused is retried elsewhere, so it only has to fit into the budget for that.
-const AFTER_REFUSAL: Penalty =
-    Penalty { trial_requests: 20, trial_pause: Duration::ZERO, time: Duration::from_secs(5) };
-/// How often the time of a penalty doubles at most.
-const DOUBLINGS_MAX: u32 = 6;
-/// For this long after a failure, a server is not taken to have spare capacity.
-const FAILURE_MEMORY: Duration = Duration::from_secs(30);
+/// What is known falls to 37 % in this time.
+const FADE_TIME: Duration = Duration::from_secs(10);
+/// A refused call goes to another server, so a new try costs nothing. The doubt from refusals fades this many times faster.
+const REFUSAL_FADE: i32 = 8;
+/// The least weight of a new time in the mean.
+const WEIGHT_MIN: f32 = 0.2;
+/// The highest multiple of the tolerance. It fades in 70 s.
+const EXCESS_MAX: f32 = 1024.0;
+/// The least tolerance: shorter times are mostly noise, and two errors in a row may be the faults of their calls.
+const TOLERANCE_MIN: Tolerance = Tolerance { seconds: 0.01, doubt: 4.0 };
+const DOUBT_MAX: f32 = TOLERANCE_MIN.doubt * EXCESS_MAX;
+/// For this long after a refusal or a timeout, a server is not taken to have spare capacity.
+const OVERLOAD_MEMORY: Duration = Duration::from_secs(30);
 
-/// What has happened since a server's latest reply.
+/// How a server has done lately.
 #[derive(Default)]
 pub(super) struct Record {
-    avoidance: Option<Avoidance>,
-    timeouts: u32,
-    has_panicked: bool,
-    /// Number of avoidances that have run out.
-    expiries: u32,
-    /// When a caller has first given up.
-    abandoned_at: Option<Instant>,
-    /// Number of reviews in a row at which it had requests in flight.
-    quiet_reviews: u32,
-    /// When it was last penalized. Only this field outlasts a reply.
-    failed_at: Option<Instant>,
+    seconds: f32,
+    doubt: f32,
+    /// The doubt after the latest error in a row. It does not fade, so the tries of a broken server become rarer.
+    peak_doubt: f32,
+    /// 1 right after a call has ended.
+    freshness: f32,
+    latest: Verdict,
+    overloaded_at: Option<Instant>,
 }
 
 /// What the end of a request says about its server.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default, PartialEq)]
 pub(super) enum Verdict {
-    Replied,
+    Replied(Duration),
+    /// An error of the method or of the server.
+    Failed(Duration),
+    /// The caller has waited this long in vain.
+    Silent(Duration),
+    Refused,
     /// A message had room.
     Accepted,
-    Refused,
-    Panicked,
-    TimedOut,
-    /// The caller has given up long before the deadline.
-    Abandoned {
-        sent_at: Instant,
-    },
+    #[default]
     Neutral,
 }
 
-struct Avoidance {
-    penalty: &'static Penalty,
-    /// The time and the number of requests at the latest failure or trial.
-    since: Instant,
-    since_request: u64,
+/// Up to which time and doubt servers count as equal: twice those of the best one.
+///
+/// It fades no faster than the records. So after a trouble of all servers, the first one to recover does not get all calls.
+pub(super) struct Tolerance {
+    seconds: f32,
+    doubt: f32,
 }
 
-struct Penalty {
-    /// A trial needs this many requests to other servers, and this pause.
-    trial_requests: u64,
-    trial_pause: Duration,
-    /// After this time without a trial, the avoidance runs out.
-    time: Duration,
-}
-
-/// A parameter `requests` is the number of requests to all servers so far.
 impl Record {
-    pub(super) fn add(&mut self, verdict: Verdict, requests: u64) {
+    #[inline]
+    pub(super) fn add(&mut self, verdict: Verdict, tolerance: &Tolerance) {
         match verdict {
-            Verdict::Replied => *self = Self { failed_at: self.failed_at, ..Self::default() },
-            // A stuck actor accepts messages, too.
-            Verdict::Accepted if self.timeouts == 0 => {
-                self.avoidance = None;
-                self.expiries = 0;
+            Verdict::Replied(time) => {
+                self.add_time(time, tolerance);
+                self.set_doubt(1.0);
             }
-            Verdict::Refused => self.avoid(&AFTER_REFUSAL, requests),
-            // One panic may be the fault of its call. A server that keeps panicking would attract calls, as it ends them fast.
-            Verdict::Panicked if self.has_panicked => self.avoid(&AFTER_REFUSAL, requests),
-            Verdict::Panicked => self.has_panicked = true,
-            Verdict::TimedOut => self.time_out(requests),
-            // A caller may just have lost interest. If a later one gives up, too, callers have timers of their own.
-            Verdict::Abandoned { sent_at } => match self.abandoned_at {
-                None => self.abandoned_at = Some(now()),
-                Some(abandoned_at) if abandoned_at <= sent_at => self.time_out(requests),
-                Some(_) => {}
-            },
-            Verdict::Accepted | Verdict::Neutral => {}
+            Verdict::Failed(time) => {
+                self.add_time(time, tolerance);
+                self.double_doubt();
+            }
+            Verdict::Silent(time) => self.add_silence(time, tolerance),
+            Verdict::Refused => {
+                self.double_doubt();
+                self.overloaded_at = Some(now());
+            }
+            Verdict::Accepted if self.latest == Verdict::Refused => self.set_doubt(1.0),
+            // A stuck or broken actor accepts messages, too.
+            Verdict::Accepted | Verdict::Neutral => return,
         }
+        self.latest = verdict;
     }
 
-    /// Notes that time has passed, and ends an avoidance that has run out.
-    pub(super) fn review(&mut self, in_flight: usize) {
-        self.quiet_reviews = if in_flight > 0 { self.quiet_reviews.saturating_add(1) } else { 0 };
-        // Without the doubling, a client that calls once a minute would try a stuck server with each call.
-        if let Some(avoidance) = &self.avoidance
-            && avoidance.age() >= avoidance.penalty.time * 2_u32.pow(self.expiries)
-        {
-            self.avoidance = None;
-            self.expiries = DOUBLINGS_MAX.min(self.expiries + 1);
+    pub(super) fn fade(&mut self, factor: f32) {
+        self.seconds *= factor;
+        self.freshness *= factor;
+        self.doubt *= if self.latest == Verdict::Refused { factor.powi(REFUSAL_FADE) } else { factor };
+    }
+
+    /// Returns the cost of a call while the server has no other. It is 1 for a healthy server.
+    #[inline]
+    pub(super) fn cost(&self, tolerance: &Tolerance) -> f32 {
+        (self.seconds / tolerance.seconds).max(1.0) * (self.doubt / tolerance.doubt).max(1.0)
+    }
+
+    pub(super) fn is_doubted(&self, tolerance: &Tolerance) -> bool {
+        self.doubt > tolerance.doubt
+    }
+
+    pub(super) fn is_stuck(&self, tolerance: &Tolerance) -> bool {
+        matches!(self.latest, Verdict::Silent(_)) && self.cost(tolerance) > 1.0
+    }
+
+    pub(super) fn was_overloaded_lately(&self) -> bool {
+        self.overloaded_at.is_some_and(|at| now().saturating_duration_since(at) < OVERLOAD_MEMORY)
+    }
+
+    #[inline]
+    fn add_time(&mut self, time: Duration, tolerance: &Tolerance) {
+        let seconds = time.as_secs_f32().min(tolerance.seconds * EXCESS_MAX);
+        self.seconds += (seconds - self.seconds) * WEIGHT_MIN.max(1.0 - self.freshness);
+        self.freshness = 1.0;
+    }
+
+    fn add_silence(&mut self, time: Duration, tolerance: &Tolerance) {
+        let now = now();
+        // The reply would have taken even longer, so a short wait does not lower the mean.
+        if time.as_secs_f32() > self.seconds {
+            self.add_time(time, tolerance);
         }
-    }
-
-    pub(super) fn is_avoided(&self) -> bool {
-        self.avoidance.is_some()
-    }
-
-    pub(super) fn has_failed_lately(&self) -> bool {
-        self.failed_at.is_some_and(|failed_at| now().saturating_duration_since(failed_at) < FAILURE_MEMORY)
-    }
-
-    /// Returns `true` if the server was busy from one review to the next, and has not replied.
-    pub(super) fn is_quiet(&self) -> bool {
-        self.quiet_reviews > 1
-    }
-
-    /// Returns the number of timeouts for which the server is avoided.
-    pub(super) fn timeouts(&self) -> u32 {
-        if self.is_avoided() { self.timeouts } else { 0 }
-    }
-
-    pub(super) fn is_due_for_trial(&self, requests: u64) -> bool {
-        let Some(avoidance) = &self.avoidance else { return false };
-        let Penalty { trial_requests, trial_pause, .. } = *avoidance.penalty;
-        requests - avoidance.since_request >= trial_requests && avoidance.age() >= trial_pause
-    }
-
-    pub(super) fn begin_trial(&mut self, requests: u64) {
-        if let Some(avoidance) = &self.avoidance {
-            self.avoid(avoidance.penalty, requests);
+        // One call may be too long, and so may a batch. If a call that was sent afterwards gets no reply either, the server is stuck.
+        let is_later = self.overloaded_at.is_some_and(|at| now.saturating_duration_since(at) >= time);
+        if matches!(self.latest, Verdict::Silent(_)) && is_later {
+            self.set_doubt(DOUBT_MAX);
         }
+        self.overloaded_at = Some(now);
     }
 
-    fn time_out(&mut self, requests: u64) {
-        self.timeouts = self.timeouts.saturating_add(1);
-        self.avoid(&AFTER_TIMEOUT, requests);
+    fn double_doubt(&mut self) {
+        self.set_doubt((2.0 * self.peak_doubt).clamp(2.0, DOUBT_MAX));
     }
 
-    fn avoid(&mut self, penalty: &'static Penalty, since_request: u64) {
-        self.failed_at = Some(now());
-        self.avoidance = Some(Avoidance { penalty, since: now(), since_request });
+    fn set_doubt(&mut self, doubt: f32) {
+        self.doubt = doubt;
+        self.peak_doubt = doubt;
     }
 }
 
-impl Avoidance {
-    fn age(&self) -> Duration {
-        now().saturating_duration_since(self.since)
+impl Tolerance {
+    pub(super) fn new() -> Self {
+        TOLERANCE_MIN
     }
+
+    /// Raises the tolerance to twice the time and the doubt of the best of these servers. Each comes with its calls in flight.
+    pub(super) fn raise<'a>(&mut self, servers: impl Iterator<Item = (&'a Record, usize)> + Clone) {
+        let least_doubt = servers.clone().map(|(record, _)| record.doubt).reduce(f32::min);
+        self.doubt = self.doubt.max(2.0 * least_doubt.unwrap_or_default());
+        let mut least_seconds = f32::INFINITY;
+        for (record, in_flight) in servers {
+            // Neither a server with quick errors nor one that has not answered its first calls must pass for the fastest.
+            let may_be_stuck = in_flight > 0 && record.freshness < WEIGHT_MIN;
+            if !record.is_doubted(self) && !may_be_stuck {
+                least_seconds = least_seconds.min(record.seconds);
+            }
+        }
+        if least_seconds.is_finite() {
+            self.seconds = self.seconds.max(2.0 * least_seconds);
+        }
+    }
+
+    pub(super) fn fade(&mut self, factor: f32) {
+        self.seconds = TOLERANCE_MIN.seconds.max(self.seconds * factor);
+        self.doubt = TOLERANCE_MIN.doubt.max(self.doubt * factor);
+    }
+}
+
+/// Returns how much of what is known is left after this time.
+pub(super) fn fade_factor(time: Duration) -> f32 {
+    (-time.div_duration_f32(FADE_TIME)).exp()
 }

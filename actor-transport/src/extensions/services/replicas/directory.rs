@@ -2,13 +2,16 @@
 
 use std::{mem, time::Duration};
 
-use actor_core::{ActorId, NodeId, Pauses, SystemError};
+use actor_core::{ActorId, NodeId, SystemError};
 use actor_wire::{later, now};
 
 use super::{
+    behind::{Draw, Drawn, Draws},
     counts::ReplicaCounts,
-    outage::{Outage, Report},
-    probes::Miss,
+    entry::{Entry, EntryKind, EntryState},
+    outage::Report,
+    probes::{Miss, Probe},
+    random::Random,
     schedule::Schedule,
 };
 use crate::{
@@ -19,15 +22,13 @@ use crate::{
         role::Role,
     },
     node::{
-        connect::known_addresses::Endpoint,
+        connect::{backoff, balanced::Reached, known_addresses::Endpoint},
         forwarder::{RENEWAL_TIME, RequestKind},
     },
 };
 
 /// How often a host name is resolved.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(5);
-/// How often the upkeep asks at an endpoint that has failed.
-const FAILURE_INTERVALS: Pauses = Pauses::new(Duration::from_millis(250), Duration::from_secs(1));
 
 pub(super) struct Directory {
     /// One for each different address of the role.
@@ -39,36 +40,12 @@ pub(super) struct Directory {
     probes_ended: u64,
     /// Set when the result of `servers` may have changed.
     has_changed: bool,
+    random: Random,
 }
 
 struct Host {
     address: Address,
     schedule: Schedule,
-}
-
-/// An endpoint, and what is known of it.
-struct Entry {
-    endpoint: Endpoint,
-    state: EntryState,
-    /// The actor of the latest answer. Messages may still be on their way to it when the answer is gone.
-    actor: Option<ActorId>,
-    schedule: Schedule,
-    intervals: Pauses,
-    outage: Outage,
-}
-
-enum EntryState {
-    /// Its server was not asked yet, or its answer no longer holds.
-    Unknown,
-    Found(Answer),
-    Failed(SystemError),
-}
-
-pub(super) enum Probe {
-    /// Finds the IP addresses of a host.
-    Resolve(Address),
-    /// Asks the server at an endpoint for the name, with the answer that it has given before.
-    Ask(Endpoint, Option<Answer>, Pace),
 }
 
 /// What a request needs of its server.
@@ -83,14 +60,29 @@ pub(super) struct Wanted<'a> {
 }
 
 impl Directory {
-    pub(super) fn new(addresses: &[Address]) -> Self {
-        let mut hosts: Vec<Host> = Vec::new();
+    pub(super) fn new(addresses: &[Address], random: Random) -> Self {
+        let mut directory = Self {
+            hosts: Vec::new(),
+            entries: Vec::new(),
+            begun: Vec::new(),
+            probes_ended: 0,
+            has_changed: false,
+            random,
+        };
+        directory.set_addresses(addresses);
+        directory
+    }
+
+    /// Replaces the addresses. What is known of those that stay is kept.
+    pub(super) fn set_addresses(&mut self, addresses: &[Address]) {
+        self.hosts.retain(|host| addresses.contains(&host.address));
+        self.entries.retain(|entry| addresses.contains(&entry.endpoint.address));
         for address in addresses {
-            if hosts.iter().all(|host| host.address != *address) {
-                hosts.push(Host { address: address.clone(), schedule: Schedule::new() });
+            if self.hosts.iter().all(|host| host.address != *address) {
+                self.hosts.push(Host { address: address.clone(), schedule: Schedule::new() });
             }
         }
-        Self { hosts, entries: Vec::new(), begun: Vec::new(), probes_ended: 0, has_changed: false }
+        self.has_changed = true;
     }
 
     /// Returns the servers that have the name, each with the index of its entry.
@@ -98,10 +90,10 @@ impl Directory {
         self.entries.iter().enumerate().filter_map(|(index, entry)| Some((entry.server()?, index)))
     }
 
-    /// Returns `true` if a request may go to the server at an entry right now.
+    /// Returns `true` if a request may go to the server at an entry right now, whether or not that is ready.
     pub(super) fn fits(&self, index: usize, role: &Role, wanted: &Wanted<'_>) -> bool {
         let Some(answer) = self.answer(index) else { return false };
-        !wanted.tried.contains(&answer.to.actor.node()) && answer.holds(role) && covers(answer, wanted.kind)
+        wanted.allows(answer) && answer.holds(role) && covers(answer, wanted.kind)
     }
 
     pub(super) fn is_ready(&self, index: usize) -> bool {
@@ -111,11 +103,30 @@ impl Directory {
     /// Returns `true` if a request must not go to a server that is not ready, because there is one that is.
     pub(super) fn needs_ready(&self, role: &Role, wanted: &Wanted<'_>) -> bool {
         // An overload has not run the call, so it is a better result than the error of a server that is not ready.
-        let counts = |answer: &Answer| wanted.was_overloaded || !wanted.tried.contains(&answer.to.actor.node());
-        self.entries
-            .iter()
-            .filter_map(Entry::answer)
-            .any(|answer| answer.is_ready() && answer.holds(role) && counts(answer))
+        let counts = |answer: &Answer| wanted.was_overloaded || wanted.allows(answer);
+        self.answers().any(|answer| answer.is_ready() && answer.holds(role) && counts(answer))
+    }
+
+    /// Returns a test for the servers that a request may go to, once their answers are recent enough.
+    pub(super) fn candidates(&self, role: &Role, wanted: &Wanted<'_>) -> impl Fn(usize) -> bool {
+        let needs_ready = self.needs_ready(role, wanted);
+        move |index| {
+            self.answer(index).is_some_and(|answer| wanted.allows(answer) && (answer.is_ready() || !needs_ready))
+        }
+    }
+
+    pub(super) fn answer(&self, index: usize) -> Option<&Answer> {
+        self.entries.get(index)?.answer()
+    }
+
+    /// Returns the time of the slowest answer, or `None` if no server has the name.
+    pub(super) fn longest_round_trip(&self) -> Option<Duration> {
+        self.answers().map(|answer| answer.round_trip).max()
+    }
+
+    /// Returns the actors to which messages may be on their way.
+    pub(super) fn actors(&self) -> Vec<ActorId> {
+        self.entries.iter().filter_map(|entry| entry.actor).collect()
     }
 
     /// Adds the servers that are up and down. A reference that is not in use cannot know whether a restart has ended.
@@ -129,27 +140,13 @@ impl Directory {
         }
     }
 
-    pub(super) fn answer(&self, index: usize) -> Option<&Answer> {
-        self.entries[index].answer()
-    }
-
-    /// Returns the time of the slowest answer, or `None` if no server has the name.
-    pub(super) fn longest_round_trip(&self) -> Option<Duration> {
-        self.entries.iter().filter_map(Entry::answer).map(|answer| answer.round_trip).max()
-    }
-
-    /// Returns the actors to which messages may be on their way.
-    pub(super) fn actors(&self) -> Vec<ActorId> {
-        self.entries.iter().filter_map(|entry| entry.actor).collect()
-    }
-
     /// Begins the probes that are due, and renews the answers that would soon be too old for requests of this kind.
     pub(super) fn review(&mut self, role: &Role, renewed_for: Option<RequestKind>) {
         self.forget_broken(role);
         for host in self.hosts.iter_mut().filter(|host| host.schedule.is_due()) {
             host.probe(&mut self.begun);
         }
-        let has_server = self.servers().next().is_some();
+        let has_server = self.answers().next().is_some();
         for entry in &mut self.entries {
             let is_due = match (entry.answer(), renewed_for) {
                 (Some(answer), Some(kind)) => answer.time_left(kind) != Some(Duration::MAX),
@@ -159,7 +156,7 @@ impl Directory {
                 (None, _) => entry.schedule.is_due(),
             };
             if is_due {
-                entry.probe(&mut self.begun);
+                entry.probe(Pace::Shared, &mut self.begun);
             }
         }
     }
@@ -169,7 +166,7 @@ impl Directory {
         let before = self.begun.len();
         for entry in &mut self.entries {
             if entry.answer().is_some_and(|answer| !covers(answer, kind)) {
-                entry.probe(&mut self.begun);
+                entry.probe(Pace::Shared, &mut self.begun);
             }
         }
         self.begun.len() - before
@@ -181,11 +178,7 @@ impl Directory {
     pub(super) fn probe_for(&mut self, role: &Role, wanted: &Wanted<'_>, since: u64) -> bool {
         self.forget_broken(role);
         // There is a server for the request. It only has to wait for a gathering, or for a new answer of that server.
-        let needs_ready = self.needs_ready(role, wanted);
-        if self
-            .servers()
-            .any(|(server, index)| !wanted.tried.contains(&server) && (self.is_ready(index) || !needs_ready))
-        {
+        if (0..self.entries.len()).any(self.candidates(role, wanted)) {
             self.renew_for(wanted.kind);
             return true;
         }
@@ -198,16 +191,23 @@ impl Directory {
                 is_awaited = true;
             }
         }
-        for entry in self.entries.iter_mut().filter(|entry| !entry.schedule.has_ended_after(since)) {
+        for entry in &mut self.entries {
+            let is_eager = entry.draws().is_some_and(|draws| draws.is_eager());
+            if entry.schedule.has_ended_after(since) && !is_eager {
+                continue;
+            }
             // A user may have logged in since a refusal, and a connection that the program has given needs no dial.
             let needs_pause = !entry.is_denied(role) && role.inner.peer_at(&entry.endpoint.address).is_none();
-            let begins = match entry.state {
-                EntryState::Found(_) => continue,
-                EntryState::Failed(_) if needs_pause => entry.schedule.hasten(),
+            let begins = match (&entry.state, &entry.kind) {
+                (EntryState::Found(_), _) => continue,
+                _ if is_eager => true,
+                // A draw is always a dial, so it has to keep the long pauses that the program wants.
+                (_, EntryKind::Front(_)) if needs_pause && backoff::is_raised(&role.inner.limits) => false,
+                (EntryState::Failed(_), _) | (_, EntryKind::Front(_)) if needs_pause => entry.schedule.hasten(),
                 _ => true,
             };
             if begins {
-                entry.probe(&mut self.begun);
+                entry.probe(Pace::Shared, &mut self.begun);
             }
             if entry.schedule.is_awaited() {
                 is_awaited = true;
@@ -217,12 +217,13 @@ impl Directory {
     }
 
     /// Records the endpoints of a host. If there are none, the known ones stay, because a name server may fail for a while.
-    pub(super) fn resolved(&mut self, address: &Address, mut endpoints: Vec<Endpoint>) {
+    pub(super) fn resolved(&mut self, role: &Role, address: &Address, mut endpoints: Vec<Endpoint>) {
         let Some(host) = self.hosts.iter_mut().find(|host| host.address == *address) else { return };
         self.probes_ended += 1;
+        let is_of_host = |entry: &Entry| entry.endpoint.address == *address && entry.drawn().is_none();
         if endpoints.is_empty() {
             host.schedule.fail(self.probes_ended, RESOLVE_INTERVAL);
-            if self.entries.iter().any(|entry| entry.endpoint.address == *address) {
+            if self.entries.iter().any(is_of_host) {
                 return;
             }
             // Either the address has no host name, or the dial reports why it has no IP address.
@@ -230,95 +231,143 @@ impl Directory {
         } else {
             host.schedule.end(self.probes_ended, RESOLVE_INTERVAL);
         }
-        let has_had_server =
-            self.entries.iter().any(|entry| entry.endpoint.address == *address && entry.actor.is_some());
-        self.entries.retain(|entry| entry.endpoint.address != *address || endpoints.contains(&entry.endpoint));
+        let has_had_server = self.entries.iter().any(|entry| is_of_host(entry) && entry.actor.is_some());
+        self.entries.retain(|entry| !is_of_host(entry) || endpoints.contains(&entry.endpoint));
         for endpoint in endpoints {
-            if self.entries.iter().all(|entry| entry.endpoint != endpoint) {
-                let mut entry = Entry::new(endpoint);
-                // In a rollout, a name server may list a server before it listens.
-                if has_had_server {
-                    entry.outage.plan();
-                }
-                entry.probe(&mut self.begun);
-                self.entries.push(entry);
+            if self.position(&endpoint, None).is_some() {
+                continue;
             }
+            let kind =
+                if role.is_behind { EntryKind::Front(Draws::new(self.random.fork())) } else { EntryKind::Direct };
+            let mut entry = Entry::new(endpoint, kind);
+            // In a rollout, a name server may list a server before it listens.
+            if has_had_server {
+                entry.outage.plan();
+            }
+            entry.probe(Pace::Shared, &mut self.begun);
+            self.entries.push(entry);
         }
         self.has_changed = true;
     }
 
-    /// Records what the server at an endpoint has answered.
-    pub(super) fn asked(&mut self, endpoint: &Endpoint, result: Result<Answer, Miss>) -> Option<Report> {
-        let index = self.entries.iter().position(|entry| entry.endpoint == *endpoint)?;
-        let is_spare = result.is_err() && self.is_spare(&self.entries[index]);
-        let entry = &mut self.entries[index];
-        if result.as_ref().is_err_and(|miss| miss.is_planned) {
-            entry.outage.plan();
-        }
-        let report = match &result {
-            Ok(_) => entry.outage.end(),
-            Err(_) if is_spare => None,
-            Err(miss) => entry.outage.fail(&miss.error),
-        };
-        let former = entry.server();
+    /// Records what the server at an endpoint, or the one that was drawn there, has answered.
+    pub(super) fn asked(
+        &mut self,
+        endpoint: &Endpoint,
+        drawn: Option<&Drawn>,
+        result: Result<Answer, Miss>,
+    ) -> Option<Report> {
+        let index = self.position(endpoint, drawn)?;
         self.probes_ended += 1;
-        match result {
-            Ok(answer) => {
-                entry.schedule.end(self.probes_ended, Duration::ZERO);
-                entry.intervals = FAILURE_INTERVALS;
-                entry.actor = Some(answer.to.actor);
-                entry.state = EntryState::Found(answer);
-            }
-            Err(Miss { error, .. }) => {
-                let interval = entry.intervals.take();
-                if matches!(error, SystemError::Connect { .. }) {
-                    entry.schedule.fail(self.probes_ended, interval);
-                } else {
-                    entry.schedule.end(self.probes_ended, interval);
-                }
-                entry.state = EntryState::Failed(error);
-            }
-        }
-        if entry.server() != former {
+        if drawn.is_some_and(Drawn::is_lost) {
+            self.entries.remove(index);
             self.has_changed = true;
+            return None;
+        }
+        let former = self.entries[index].server();
+        let report = match result {
+            Ok(answer) => {
+                self.entries[index].succeed(self.probes_ended, answer);
+                self.entries[index].outage.end()
+            }
+            Err(miss) => self.fail(index, miss, Duration::ZERO),
+        };
+        if self.entries[index].server() != former {
+            self.has_changed = true;
+        }
+        report
+    }
+
+    /// Returns how to dial an endpoint that has several servers behind it. Returns `None` if it has left the list.
+    pub(super) fn next_draw(&mut self, endpoint: &Endpoint) -> Option<Draw> {
+        let index = self.position(endpoint, None)?;
+        Some(self.entries[index].draws()?.next())
+    }
+
+    /// Records which server a dial has drawn at an endpoint.
+    pub(super) fn drawn(&mut self, role: &Role, endpoint: &Endpoint, result: Result<Reached, Miss>) -> Option<Report> {
+        let index = self.position(endpoint, None)?;
+        self.probes_ended += 1;
+        let connected = || self.entries.iter().filter_map(Entry::drawn).filter(|drawn| !drawn.is_lost());
+        let count = connected().count();
+        let has_server = self.answers().next().is_some();
+        let reached = match result {
+            Ok(reached) => reached,
+            Err(miss) => {
+                let draws = self.entries[index].draws()?;
+                let pause = draws.end(&role.inner, count, has_server);
+                draws.stop_being_eager();
+                let pause = if has_server { pause } else { backoff::least(&role.inner.limits) };
+                return self.fail(index, miss, pause);
+            }
+        };
+        let is_unconnected = matches!(reached, Reached::Unconnected);
+        let new = Drawn::of(reached).filter(|new| connected().all(|known| known != new));
+        let front = &mut self.entries[index];
+        let draws = front.draws()?;
+        if new.is_some() {
+            draws.note_change(true);
+        } else if is_unconnected {
+            draws.note_unconnected();
+        }
+        let pause = draws.end(&role.inner, count + usize::from(new.is_some()), has_server || new.is_some());
+        let is_eager = draws.is_eager();
+        front.schedule.end(self.probes_ended, pause);
+        front.shorten_intervals();
+        front.state = EntryState::Unknown;
+        if is_eager {
+            front.probe(Pace::Shared, &mut self.begun);
+        }
+        let report = front.outage.end();
+        if let Some(new) = new {
+            let mut entry = Entry::new(endpoint.clone(), EntryKind::Behind(new));
+            // In a rollout, a balancer may lead to a server before that has registered its actor.
+            if has_server {
+                entry.outage.plan();
+            }
+            entry.probe(Pace::Shared, &mut self.begun);
+            self.entries.push(entry);
         }
         report
     }
 
     /// Drops each answer for which `is_outdated` returns `true`. Those servers are asked again.
     pub(super) fn forget(&mut self, is_outdated: &dyn Fn(&Answer) -> bool) {
-        for entry in &mut self.entries {
-            if entry.answer().is_some_and(is_outdated) {
-                if entry.answer().is_some_and(Answer::has_left) {
-                    entry.outage.plan();
-                }
-                entry.state = EntryState::Unknown;
-                self.has_changed = true;
+        for index in 0..self.entries.len() {
+            let Some(answer) = self.entries[index].answer().filter(|answer| is_outdated(answer)) else { continue };
+            if answer.has_left() {
+                self.plan_outage(index);
             }
+            self.entries[index].state = EntryState::Unknown;
+            self.has_changed = true;
+            self.note_loss();
         }
     }
 
     /// Notes that a server shuts down.
     pub(super) fn note_leaving(&mut self, server: NodeId) {
-        for entry in self.entries.iter_mut().filter(|entry| entry.server() == Some(server)) {
-            entry.outage.plan();
+        for index in 0..self.entries.len() {
+            if self.entries[index].server() == Some(server) {
+                self.plan_outage(index);
+            }
         }
     }
 
-    /// Probes the endpoints that have failed, ahead of their schedule.
-    pub(super) fn hasten_failed(&mut self, role: &Role) {
+    /// Probes the endpoints that have failed or have servers behind them, ahead of their schedule.
+    pub(super) fn look_for_successors(&mut self, role: &Role) {
+        self.note_loss();
         for entry in &mut self.entries {
-            if entry.error().is_some() && !entry.is_denied(role) && entry.schedule.hasten() {
-                entry.intervals = FAILURE_INTERVALS;
-                entry.schedule.begin();
-                self.begun.push(Probe::Ask(entry.endpoint.clone(), None, Pace::AtOnce));
+            let may_have_one = entry.error().is_some() || entry.draws().is_some();
+            if may_have_one && !entry.is_denied(role) && entry.schedule.hasten() {
+                entry.shorten_intervals();
+                entry.probe(Pace::AtOnce, &mut self.begun);
             }
         }
     }
 
     /// Returns `true` if the connection of an answer has ended, and no review has seen that yet.
     pub(super) fn has_broken(&self, role: &Role) -> bool {
-        self.entries.iter().filter_map(Entry::answer).any(|answer| !answer.holds(role))
+        self.answers().any(|answer| !answer.holds(role))
     }
 
     /// Returns `true` while a probe runs that is worth waiting for.
@@ -327,7 +376,7 @@ impl Directory {
             || self.entries.iter().any(|entry| entry.schedule.is_awaited())
     }
 
-    /// Returns why no server is found.
+    /// Returns why no server is found, or `None` if there is no address.
     pub(super) fn cause(&self) -> Option<SystemError> {
         let mut causes = Vec::new();
         for host in &self.hosts {
@@ -354,11 +403,56 @@ impl Directory {
         mem::take(&mut self.has_changed)
     }
 
-    /// Returns `true` for an IP address of a family that the servers of its host may not use. `localhost` usually has one.
+    fn answers(&self) -> impl Iterator<Item = &Answer> {
+        self.entries.iter().filter_map(Entry::answer)
+    }
+
+    fn position(&self, endpoint: &Endpoint, drawn: Option<&Drawn>) -> Option<usize> {
+        self.entries.iter().position(|entry| entry.endpoint == *endpoint && entry.drawn() == drawn)
+    }
+
+    /// Records that the latest probe has failed.
+    fn fail(&mut self, index: usize, miss: Miss, interval_min: Duration) -> Option<Report> {
+        if miss.is_planned {
+            self.plan_outage(index);
+        }
+        let is_spare = self.is_spare(&self.entries[index]);
+        let entry = &mut self.entries[index];
+        let report = if is_spare { None } else { entry.outage.fail(&miss.error) };
+        entry.fail(self.probes_ended, miss.error, interval_min);
+        report
+    }
+
+    /// Notes that the server of an entry shuts down. The endpoints in front of it may then fail, too.
+    fn plan_outage(&mut self, index: usize) {
+        self.entries[index].outage.plan();
+        for entry in self.entries.iter_mut().filter(|entry| matches!(entry.kind, EntryKind::Front(_))) {
+            entry.outage.plan();
+        }
+    }
+
+    /// Makes the next draws eager, because a server is gone.
+    fn note_loss(&mut self) {
+        let has_server = self.answers().next().is_some();
+        for entry in &mut self.entries {
+            if let Some(draws) = entry.draws() {
+                draws.note_change(has_server);
+                entry.schedule.forget_slowness();
+            }
+        }
+    }
+
+    /// Returns `true` if the failure of an entry does not mean that a server is down.
     fn is_spare(&self, entry: &Entry) -> bool {
+        let of_host = || self.entries.iter().filter(|other| other.endpoint.address == entry.endpoint.address);
+        if matches!(entry.kind, EntryKind::Front(_)) && of_host().filter_map(Entry::drawn).any(|drawn| !drawn.is_lost())
+        {
+            return true;
+        }
+        // The servers of a host may use only one family of its IP addresses. `localhost` usually has two.
         let Some(socket) = entry.endpoint.socket else { return false };
         let mut may_use_other_family = false;
-        for other in self.entries.iter().filter(|other| other.endpoint.address == entry.endpoint.address) {
+        for other in of_host() {
             let is_of_family = other.endpoint.socket.is_some_and(|other| other.is_ipv4() == socket.is_ipv4());
             if is_of_family && other.actor.is_some() {
                 return false;
@@ -386,41 +480,9 @@ impl Host {
     }
 }
 
-impl Entry {
-    fn new(endpoint: Endpoint) -> Self {
-        Self {
-            endpoint,
-            state: EntryState::Unknown,
-            actor: None,
-            schedule: Schedule::new(),
-            intervals: FAILURE_INTERVALS,
-            outage: Outage::default(),
-        }
-    }
-
-    fn answer(&self) -> Option<&Answer> {
-        if let EntryState::Found(answer) = &self.state { Some(answer) } else { None }
-    }
-
-    fn error(&self) -> Option<&SystemError> {
-        if let EntryState::Failed(error) = &self.state { Some(error) } else { None }
-    }
-
-    fn server(&self) -> Option<NodeId> {
-        Some(self.answer()?.to.actor.node())
-    }
-
-    /// Begins a probe, unless one is running.
-    fn probe(&mut self, begun: &mut Vec<Probe>) {
-        if !self.schedule.is_running() {
-            self.schedule.begin();
-            begun.push(Probe::Ask(self.endpoint.clone(), self.answer().cloned(), Pace::Shared));
-        }
-    }
-
-    /// Returns `true` if the latest dial was refused for its login.
-    fn is_denied(&self, role: &Role) -> bool {
-        role.inner.connector.known_at.is_denied(&self.endpoint.address)
+impl Wanted<'_> {
+    fn allows(&self, answer: &Answer) -> bool {
+        !self.tried.contains(&answer.to.actor.node())
     }
 }
 

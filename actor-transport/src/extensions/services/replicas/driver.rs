@@ -1,9 +1,10 @@
 //! Shares a [`Fleet`] among the requests, lets them wait for it, and runs its jobs.
 //!
-//! One of these, the *upkeep*, runs while the references are in use. It begins the probes and trials that are due, so that a
-//! call need not read the clock.
+//! One of these, the *upkeep*, runs while the references are in use. It begins the probes that are due, and lets the costs
+//! fade, so that a call need not read the clock.
 
 use std::{
+    pin::pin,
     sync::{Arc, Mutex, MutexGuard, Weak},
     time::Duration,
 };
@@ -16,23 +17,23 @@ use actor_wire::{
 use tokio::sync::Notify;
 
 use super::{
-    directory::{Probe, Wanted},
+    behind,
+    cost::Verdict,
+    directory::Wanted,
     fleet::{Fleet, Gathering, Job},
-    probes::{self, Demand, Miss},
-    record::Verdict,
+    outage::Report,
+    probes::{self, Demand, Miss, Probe},
 };
 use crate::{
-    extensions::services::{
-        Services,
-        look_up::{Answer, Pace},
-        role::Role,
-    },
+    Address,
+    extensions::services::{Services, look_up::Pace, role::Role},
     node::{
         NodeStage,
-        connect::known_addresses::Endpoint,
+        connect::{balanced::Reached, known_addresses::Endpoint},
         extension::Extension,
         forwarder::{Destination, RENEWAL_TIME, RequestKind, may_wait},
         own_logins::{Stamp, login_ended},
+        runtimes::before,
     },
     waiting::wait_for,
 };
@@ -62,6 +63,13 @@ impl Replicas {
     /// Returns the actors to which messages may be on their way.
     pub(in crate::extensions::services) fn destinations(&self) -> Vec<ActorId> {
         self.fleet().directory.actors()
+    }
+
+    /// Replaces the addresses. The requests in flight go on.
+    pub(in crate::extensions::services) fn set_addresses(self: &Arc<Self>, addresses: &[Address]) {
+        self.role.set_addresses(addresses);
+        self.change(|fleet| fleet.set_addresses(&self.role, addresses));
+        self.probed.notify_waiters();
     }
 
     /// Locks the fleet. Its directory must be changed only through `change`.
@@ -97,7 +105,7 @@ impl Replicas {
     /// Records the end of an attempt.
     pub(super) fn finish(&self, server: NodeId, kind: RequestKind, verdict: Verdict) {
         let mut fleet = self.fleet();
-        fleet.balancer.finish(server, kind, verdict);
+        fleet.finish(server, kind, verdict);
         let has_waiting = fleet.waiting > 0;
         drop(fleet);
         if has_waiting {
@@ -107,13 +115,23 @@ impl Replicas {
 
     /// Returns `true` if a call may be retried after `Overloaded`: the budget pays for it, or another server has capacity to
     /// spare. That is known only when the server ends its next call, which it may refuse, too.
-    pub(super) async fn may_retry(&self, tried: &[NodeId], bytes: u64) -> bool {
+    pub(super) async fn may_retry(&self, wanted: &Wanted<'_>, bytes: u64) -> bool {
         if self.fleet().budget.spend() {
             return true;
         }
         let Ok(_waiting) = self.count_waiting(bytes) else { return false };
         let replies = self.fleet().balancer.replies();
-        wait_for(&self.finished, || self.fleet().balancer.has_spare(tried, replies)).await
+        wait_for(&self.finished, || {
+            let fleet = self.fleet();
+            fleet.balancer.has_spare(&fleet.directory.candidates(&self.role, wanted), replies)
+        })
+        .await
+    }
+
+    /// Returns `true` if a server may have room for a message that waits at another one.
+    pub(super) fn may_have_room(&self, wanted: &Wanted<'_>) -> bool {
+        let fleet = self.fleet();
+        fleet.balancer.may_have_room(&fleet.directory.candidates(&self.role, wanted))
     }
 
     /// Probes until it can choose a server. `bytes` is the length of the request's arguments.
@@ -136,7 +154,10 @@ impl Replicas {
     /// Returns why no server is found.
     pub(super) fn cause(&self) -> SystemError {
         let cause = self.fleet().directory.cause();
-        cause.unwrap_or_else(|| SystemError::UnknownName { name: self.role.name.as_str().into() })
+        cause.unwrap_or_else(|| SystemError::Connect {
+            address: format!("a replica of `{}`", self.role.name).into(),
+            why: "its list of servers is empty".into(),
+        })
     }
 
     /// Gives up an actor that has ended or lost the name, or whose node shuts down.
@@ -201,28 +222,45 @@ impl Replicas {
 
     /// Runs a probe, and records its result.
     async fn probe(self: Arc<Self>, probe: Probe) {
+        let role = &self.role;
         match probe {
             Probe::Resolve(address) => {
-                let endpoints = probes::resolve(&self.role.inner, address.clone()).await;
-                self.change(|fleet| fleet.directory.resolved(&address, endpoints));
+                let endpoints = probes::resolve(&role.inner, address.clone()).await;
+                self.change(|fleet| fleet.directory.resolved(role, &address, endpoints));
             }
-            Probe::Ask(endpoint, former, pace) => {
-                let answer = self.ask(&endpoint, former, pace).await;
-                let report = self.change(|fleet| fleet.directory.asked(&endpoint, answer));
-                let Role { inner, name, .. } = &self.role;
-                // The probes of a node that shuts down fail, whatever their servers do.
-                if let Some(report) = report
-                    && inner.stage() == NodeStage::Running
-                {
-                    Services::of(inner).warnings.log(name, &endpoint, &report);
-                }
+            Probe::Draw(endpoint) => {
+                let drawn = self.unless_logged_out(&endpoint, || self.draw(&endpoint)).await;
+                self.log(&endpoint, self.change(|fleet| fleet.directory.drawn(role, &endpoint, drawn)));
+            }
+            Probe::Ask { endpoint, drawn, mut former, pace } => {
+                let drawn = drawn.as_ref();
+                let asking = || probes::ask(role, &endpoint, drawn, former.take(), self.demand(pace));
+                let answer = self.unless_logged_out(&endpoint, asking).await;
+                self.log(&endpoint, self.change(|fleet| fleet.directory.asked(&endpoint, drawn, answer)));
             }
         }
         self.probed.notify_waiters();
     }
 
-    /// Asks the server at an endpoint, unless the program has logged out there since its latest request.
-    async fn ask(&self, endpoint: &Endpoint, mut former: Option<Answer>, pace: Pace) -> Result<Answer, Miss> {
+    /// Dials an endpoint that has several servers behind it. Begins anew, with more dials, if the last server is lost meanwhile.
+    async fn draw(&self, endpoint: &Endpoint) -> Result<Reached, Miss> {
+        let next = || self.fleet().directory.next_draw(endpoint);
+        while let Some(draw) = next() {
+            let is_outdated = || !draw.is_urgent && next().is_none_or(|next| next.is_urgent);
+            let outdated = pin!(wait_for(&self.changed, || if is_outdated() { Some(()) } else { None }));
+            if let Some(drawn) = before(outdated, behind::draw(&self.role.inner, endpoint, draw)).await {
+                return drawn.map_err(|error| Miss { error, is_planned: false });
+            }
+        }
+        Err(Miss { error: SystemError::Cancelled, is_planned: true })
+    }
+
+    /// Probes an endpoint, unless the program has logged out there since its latest request.
+    async fn unless_logged_out<T, F: Future<Output = Result<T, Miss>>>(
+        &self,
+        endpoint: &Endpoint,
+        mut probe: impl FnMut() -> F,
+    ) -> Result<T, Miss> {
         let inner = &self.role.inner;
         loop {
             let stamp = self.fleet().latest_stamp;
@@ -230,10 +268,19 @@ impl Replicas {
             if has_logged_out() {
                 return Err(Miss { error: login_ended(), is_planned: true });
             }
-            let asking = probes::ask(&self.role, endpoint, former.take(), self.demand(pace));
-            if let Some(answer) = inner.own_logins.unless(&has_logged_out, asking).await {
-                return answer;
+            if let Some(result) = inner.own_logins.unless(&has_logged_out, probe()).await {
+                return result;
             }
+        }
+    }
+
+    fn log(&self, endpoint: &Endpoint, report: Option<Report>) {
+        let Role { inner, name, .. } = &self.role;
+        // The probes of a node that shuts down fail, whatever their servers do.
+        if let Some(report) = report
+            && inner.stage() == NodeStage::Running
+        {
+            Services::of(inner).warnings.log(name, endpoint, &report);
         }
     }
 

@@ -5,14 +5,19 @@
 
 use std::{mem, time::Duration};
 
+use actor_core::NodeId;
 use actor_wire::{Instant, later, now};
 
 use super::{
-    balancer::Balancer,
+    balancer::{Balancer, Choice},
     budget::RetryBudget,
-    directory::{Directory, Probe, Wanted},
+    cost::Verdict,
+    directory::{Directory, Wanted},
+    probes::Probe,
+    random::Random,
 };
 use crate::{
+    Address,
     extensions::services::role::Role,
     node::{
         forwarder::{Destination, RequestKind},
@@ -70,9 +75,10 @@ impl Fleet {
     pub(super) fn new(role: &Role) -> Self {
         // Each client, and each new reference of one client, draws other servers.
         let seed = (role.inner.id.to_bits() as u64).rotate_left(32) ^ role.inner.mint_call();
+        let mut random = Random(seed);
         Self {
-            directory: Directory::new(&role.addresses),
-            balancer: Balancer::new(seed),
+            directory: Directory::new(&role.addresses(), random.fork()),
+            balancer: Balancer::new(random),
             budget: RetryBudget::new(),
             used_at: None,
             has_been_used: false,
@@ -114,29 +120,38 @@ impl Fleet {
         }
     }
 
-    /// Chooses a server. The request counts as in flight there until [`Balancer::finish`].
+    /// Chooses a server. The request counts as in flight there until [`finish`](Self::finish).
     pub(super) fn choose(&mut self, role: &Role, wanted: &Wanted<'_>) -> Option<Destination> {
-        // A healthy server may just have lost its connection. A new one is better than a server that is avoided.
-        if self.balancer.needs_avoided(&|entry| self.directory.fits(entry, role, wanted))
-            && self.directory.has_broken(role)
-        {
-            self.directory.review(role, None);
-            self.gather(Gathering::Servers);
-        }
-        let holds_up = |gathering: &Gathering| *gathering == Gathering::Servers || wanted.kind != RequestKind::Call;
-        if wanted.is_patient && self.gatherings.iter().any(holds_up) {
+        if self.is_held_up(wanted) {
             return None;
         }
-        let fits = |entry| self.directory.fits(entry, role, wanted);
-        let entry = match self.balancer.choose(wanted.kind, &|entry| fits(entry) && self.directory.is_ready(entry)) {
-            Some(entry) => entry,
-            None if self.directory.needs_ready(role, wanted) => return None,
-            None => self.balancer.choose(wanted.kind, &fits)?,
-        };
-        Some(self.directory.answer(entry)?.to.clone())
+        let choice = self.best(role, wanted)?;
+        // A healthy server may just have lost its connection. A new one is better than a poor server.
+        if choice.is_poor && self.directory.has_broken(role) {
+            self.directory.review(role, None);
+            self.gather(Gathering::Servers);
+            if self.is_held_up(wanted) {
+                return None;
+            }
+        }
+        let to = self.directory.answer(choice.entry)?.to.clone();
+        self.balancer.begin(choice, wanted.kind);
+        Some(to)
     }
 
-    /// Begins the probes and trials that are due. Returns `false` if the upkeep ends, because the reference is unused.
+    pub(super) fn finish(&mut self, server: NodeId, kind: RequestKind, verdict: Verdict) {
+        self.balancer.finish(server, kind, verdict, &|entry| self.directory.is_ready(entry));
+    }
+
+    /// Replaces the addresses. A reference that is not in use dials the new ones with its next request.
+    pub(super) fn set_addresses(&mut self, role: &Role, addresses: &[Address]) {
+        self.directory.set_addresses(addresses);
+        if self.is_in_use() {
+            self.directory.review(role, None);
+        }
+    }
+
+    /// Begins the probes that are due. Returns `false` if the upkeep ends, because the reference is unused.
     pub(super) fn keep_up(&mut self, role: &Role) -> bool {
         let mut recent = self.recent.take();
         if self.unsent_messages > 0 {
@@ -171,7 +186,7 @@ impl Fleet {
             self.gather(Gathering::Servers);
         } else if self.balancer.count() < before {
             // In a rolling restart, a server leaves because the one before it is back.
-            self.directory.hasten_failed(role);
+            self.directory.look_for_successors(role);
         }
         true
     }
@@ -183,9 +198,26 @@ impl Fleet {
         mem::take(&mut self.jobs)
     }
 
+    /// Returns the best server that is ready. One that is not counts as poor, and is returned only if no other will do.
+    fn best(&mut self, role: &Role, wanted: &Wanted<'_>) -> Option<Choice> {
+        let fits = |entry| self.directory.fits(entry, role, wanted);
+        let ready = self.balancer.choose(wanted.kind, &|entry| fits(entry) && self.directory.is_ready(entry));
+        if ready.is_some() || self.directory.needs_ready(role, wanted) {
+            return ready;
+        }
+        let mut unready = self.balancer.choose(wanted.kind, &fits)?;
+        unready.is_poor = true;
+        Some(unready)
+    }
+
+    fn is_held_up(&self, wanted: &Wanted<'_>) -> bool {
+        let holds_up = |gathering: &Gathering| *gathering == Gathering::Servers || wanted.kind != RequestKind::Call;
+        wanted.is_patient && self.gatherings.iter().any(holds_up)
+    }
+
     fn review(&mut self, role: &Role, recent: Option<RequestKind>) {
         self.budget.fade();
-        self.balancer.review();
+        self.balancer.review(&|entry| self.directory.is_ready(entry));
         self.directory.review(role, recent);
     }
 

@@ -5,11 +5,12 @@
 //! | `request.rs` | sends a request, and decides whether it goes to another server |
 //! | `driver.rs` | shares the fleet among the requests, and runs its tasks |
 //! | `fleet.rs` | joins the directory, the balancer and the budget |
-//! | `directory.rs` | knows what has answered at each address, and what to probe next |
+//! | `directory.rs`, `entry.rs` | know what has answered at each address, and what to probe next |
 //! | `probes.rs` | resolves a host name, or asks the server at an endpoint: both are *probes* |
+//! | `behind.rs` | finds the servers behind one address, with a third kind of probe |
 //! | `schedule.rs` | says when one probe is repeated |
 //! | `balancer.rs` | chooses a server |
-//! | `record.rs` | says whether one server is avoided |
+//! | `cost.rs` | says what a call costs at one server |
 //! | `budget.rs` | limits the retries after `Overloaded` |
 //! | `outage.rs`, `counts.rs` | report the servers that are down, in the log and in the metrics |
 //!
@@ -17,14 +18,17 @@
 //! service. So its promise to accept one-way messages during a shutdown covers them (`forwarder/promise.rs`).
 
 mod balancer;
+mod behind;
 mod budget;
+mod cost;
 pub(crate) mod counts;
 mod directory;
 mod driver;
+mod entry;
 mod fleet;
 mod outage;
 mod probes;
-mod record;
+mod random;
 mod request;
 mod schedule;
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use actor_core::SystemError;
 use actor_wire::runtime::{sleep, timeout};
 
+use super::behind::Drawn;
 use crate::{
     Address,
     extensions::services::{
@@ -16,6 +17,15 @@ use crate::{
         connect::{backoff, known_addresses::Endpoint},
     },
 };
+
+pub(super) enum Probe {
+    /// Finds the IP addresses of a host.
+    Resolve(Address),
+    /// Dials an endpoint that has several servers behind it.
+    Draw(Endpoint),
+    /// Asks the server at an endpoint for the name, or the one that was drawn there. It has given the `former` answer.
+    Ask { endpoint: Endpoint, drawn: Option<Drawn>, former: Option<Answer>, pace: Pace },
+}
 
 /// What the requests want from a look-up.
 #[derive(Clone, Copy)]
@@ -47,6 +57,7 @@ pub(super) async fn resolve(inner: &Arc<Inner>, address: Address) -> Vec<Endpoin
 pub(super) async fn ask(
     role: &Role,
     endpoint: &Endpoint,
+    drawn: Option<&Drawn>,
     mut former: Option<Answer>,
     demand: Demand,
 ) -> Result<Answer, Miss> {
@@ -55,10 +66,11 @@ pub(super) async fn ask(
     let mut is_first = true;
     let mut is_planned = false;
     loop {
-        let link = match &former {
+        let link = match (drawn, &former) {
+            (Some(drawn), _) => drawn.link.clone(),
             // Behind a load balancer, a dial could lead away from a healthy server.
-            Some(former) => former.link.clone(),
-            None => role.link_at(endpoint, pace).await.map_err(|error| Miss { error, is_planned })?,
+            (None, Some(former)) => former.link.clone(),
+            (None, None) => role.link_at(endpoint, pace).await.map_err(|error| Miss { error, is_planned })?,
         };
         let error = match role.ask(link.as_ref(), demand.sends_messages).await {
             Ok(answer) => return Ok(answer),
@@ -77,7 +89,7 @@ pub(super) async fn ask(
         // A successor may listen there already.
         let has_left = error == SystemError::ShuttingDown || link.as_ref().is_some_and(|link| link.is_closed());
         let error = role.missed(endpoint, link.as_ref(), error, &|| demand.is_urgent);
-        if !has_left || !is_first {
+        if !has_left || !is_first || drawn.is_some() {
             return Err(Miss { error, is_planned });
         }
         is_first = false;

@@ -8,7 +8,7 @@ use std::{future::pending, pin::Pin, sync::Arc, task::Waker, time::Duration};
 use actor_core::{ActorId, Header, NodeId, Outcome, Pauses, SystemError};
 use actor_wire::{Instant, OnDrop, after, compat::Refusal, now, now_or_never};
 
-use super::{directory::Wanted, driver::Replicas, record::Verdict};
+use super::{cost::Verdict, directory::Wanted, driver::Replicas};
 use crate::{
     extensions::services::look_up::send_to_holder,
     node::{
@@ -20,6 +20,7 @@ use crate::{
         own_logins::{Stamp, login_ended},
         runtimes::before,
     },
+    protocol::ReplyBody,
 };
 
 /// A caller that gives up within this time says nothing about the server.
@@ -163,7 +164,7 @@ impl<'a> Attempts<'a> {
         if let Some(error) = &self.error
             && self.was_overloaded
             && self.kind != RequestKind::Message
-            && !self.replicas.may_retry(&self.tried, bytes).await
+            && !self.replicas.may_retry(&self.wanted(), bytes).await
         {
             return Err(error.clone());
         }
@@ -247,7 +248,7 @@ impl<'a> Attempts<'a> {
             if !is_lost && now() < end {
                 return pending().await;
             }
-            if is_lost || self.replicas.fleet().balancer.may_have_room() {
+            if is_lost || self.replicas.may_have_room(&self.wanted()) {
                 return;
             }
         }
@@ -293,48 +294,62 @@ impl<'a> Attempts<'a> {
     fn may_repeat_after(&self, error: &SystemError) -> bool {
         let is_harmless = error.outcome() == Outcome::NotExecuted
             || (self.kind == RequestKind::Call && self.request.method.is_idempotent() && self.runs < RUNS_MAX);
-        if !is_harmless || self.has_streams || now() >= self.request.header.end() {
-            return false;
-        }
-        match error {
-            // A caller that has exceeded its rate would only use up its rate at the other servers, too.
-            SystemError::Overloaded { .. } => error.retry_after().is_none(),
-            // During an upgrade, another server may have the caller's version of the method.
-            SystemError::UnknownMethod { .. } | SystemError::SignatureMismatch { .. } => true,
-            // One of the replicas has made the call, and was drawn itself.
-            SystemError::Deadlock { .. } => true,
-            // The server has cancelled the call, because its time for a shutdown was over.
-            SystemError::Cancelled => true,
-            _ => error.may_have_moved(),
-        }
+        is_harmless && !self.has_streams && now() < self.request.header.end() && may_succeed_elsewhere(error)
     }
 
     fn judge(&self, attempt: &Attempt) -> Verdict {
-        let Attempt::Ended(result) = attempt else { return Verdict::Refused };
-        match result {
-            Ok(Reply::None) => Verdict::Accepted,
-            Ok(_) => Verdict::Replied,
-            Err(error) if error.retry_after().is_some() => Verdict::Neutral,
-            Err(SystemError::Overloaded { .. }) => Verdict::Refused,
-            Err(SystemError::Panicked { .. }) => Verdict::Panicked,
-            Err(SystemError::Deadline { .. }) => self.judge_silence(),
-            Err(_) => Verdict::Neutral,
+        let (is_value, elapsed) = match attempt {
+            Attempt::Ended(Ok(Reply::OfPeer { body, elapsed, .. })) => (matches!(body, ReplyBody::Value(_)), *elapsed),
+            Attempt::Ended(Ok(Reply::OfThisNode { result, elapsed })) => (result.is_ok(), *elapsed),
+            Attempt::Ended(Ok(Reply::None)) => return Verdict::Accepted,
+            Attempt::Ended(Err(error)) => return self.judge_failure(error),
+            Attempt::TakenBack => return Verdict::Refused,
+        };
+        // `elapsed` includes the wait for a server, and the earlier attempts.
+        let time = if self.sent_at.is_some() { self.waited() } else { elapsed };
+        if is_value { Verdict::Replied(time) } else { Verdict::Failed(time) }
+    }
+
+    #[cold]
+    fn judge_failure(&self, error: &SystemError) -> Verdict {
+        match error {
+            _ if error.retry_after().is_some() => Verdict::Neutral,
+            SystemError::Overloaded { .. } => Verdict::Refused,
+            SystemError::Deadline { .. } => self.judge_silence(),
+            // The directory deals with a server that is gone, and one that lacks a method still serves the others.
+            _ if may_succeed_elsewhere(error) => Verdict::Neutral,
+            _ => Verdict::Failed(self.waited()),
         }
     }
 
     /// Judges a server that has not replied in time. It is not to blame if it had only a moment.
     fn judge_silence(&self) -> Verdict {
-        let Header { timeout, deadline, .. } = self.request.header;
-        let Some(sent_at) = self.sent_at.or_else(|| deadline?.checked_sub(timeout)) else { return Verdict::Neutral };
-        let waited = now().saturating_duration_since(sent_at);
+        let waited = self.waited();
         // Not the whole timeout, because the caller's own caller may cancel it just before the deadline.
-        if waited >= timeout / 2 {
-            Verdict::TimedOut
-        } else if waited >= ABANDON_TIME_MIN {
-            Verdict::Abandoned { sent_at }
-        } else {
-            Verdict::Neutral
-        }
+        let time_min = ABANDON_TIME_MIN.min(self.request.header.timeout / 2);
+        if !waited.is_zero() && waited >= time_min { Verdict::Silent(waited) } else { Verdict::Neutral }
+    }
+
+    /// Returns the time since the present attempt has begun. That is unknown for a first attempt without a deadline.
+    fn waited(&self) -> Duration {
+        let Header { timeout, deadline, .. } = self.request.header;
+        let sent_at = self.sent_at.or_else(|| deadline?.checked_sub(timeout));
+        sent_at.map_or(Duration::ZERO, |sent_at| now().saturating_duration_since(sent_at))
+    }
+}
+
+/// Returns `true` if another server may serve a request that has failed with this error.
+fn may_succeed_elsewhere(error: &SystemError) -> bool {
+    match error {
+        // A caller that has exceeded its rate would only use up its rate at the other servers, too.
+        SystemError::Overloaded { .. } => error.retry_after().is_none(),
+        // During an upgrade, another server may have the caller's version of the method.
+        SystemError::UnknownMethod { .. } | SystemError::SignatureMismatch { .. } => true,
+        // One of the replicas has made the call, and was drawn itself.
+        SystemError::Deadlock { .. } => true,
+        // The server has cancelled the call, because its time for a shutdown was over.
+        SystemError::Cancelled => true,
+        _ => error.may_have_moved(),
     }
 }
 

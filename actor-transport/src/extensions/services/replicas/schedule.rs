@@ -52,20 +52,22 @@ impl Schedule {
 
     /// Ends the probe with this number, which has got an answer. The next one is due `interval` after it has begun.
     pub(super) fn end(&mut self, number: u64, interval: Duration) {
-        let begun_at = self.begun_at.take().unwrap_or_else(now);
-        self.due_at = later(begun_at, interval);
-        self.slow_until = begun_at;
-        self.latest = number;
+        self.slow_until = self.close(number, interval);
     }
 
-    /// Ends a probe that has reached no server.
+    /// Ends a probe that has reached no server. A quick failure may only repeat the error of a slow one, so it changes nothing.
     pub(super) fn fail(&mut self, number: u64, interval: Duration) {
-        let time = self.begun_at.map_or(Duration::ZERO, |begun_at| now().saturating_duration_since(begun_at));
-        self.end(number, interval);
+        let begun_at = self.close(number, interval);
+        let time = now().saturating_duration_since(begun_at);
         if time >= SLOW_FAILURE {
             // That outlasts the next probe, but not a long time in which the reference is unused.
             self.slow_until = later(now(), interval + time * 2);
         }
+    }
+
+    /// Lets requests wait for the next probe, however long the last one took to fail.
+    pub(super) fn forget_slowness(&mut self) {
+        self.slow_until = now();
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -80,5 +82,13 @@ impl Schedule {
     /// Returns `true` if a probe has ended after the one with this number.
     pub(super) fn has_ended_after(&self, number: u64) -> bool {
         self.latest > number
+    }
+
+    /// Ends the running probe, and returns when it has begun.
+    fn close(&mut self, number: u64, interval: Duration) -> Instant {
+        let begun_at = self.begun_at.take().unwrap_or_else(now);
+        self.due_at = later(begun_at, interval);
+        self.latest = number;
+        begun_at
     }
 }
