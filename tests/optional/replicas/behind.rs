@@ -128,7 +128,7 @@ async fn calls_fail_at_once_while_no_server_is_behind_the_address() {
         }
         let dials = fleet.switch.wiring().attempts;
         assert!(dials <= dials_max, "{dials}");
-        assert_eq!(log.lines(&[BALANCER, "refused"]).len(), 1);
+        assert_eq!(log.lines(&["a replica of", BALANCER, "refused"]).len(), 1, "{}", log.text());
         fleet.start(0).await;
         sleep(backoff_min + SECOND).await;
         work(&clerk, 1).await;
