@@ -238,8 +238,10 @@ impl NodeReply {
             is_wanted = session.is_wanted(key);
             body.fit(session.reads(), session.agreed().message_length_max);
             let length = body.len() as u64;
-            let has_room = reply_room::admit(&self.link, self.method.hash, self.room.as_deref(), body.len());
-            let limit = if has_room { session.agreed().message_length_max } else { 0 };
+            let mut limit = session.agreed().message_length_max;
+            if length <= limit && !reply_room::admit(&self.link, self.method.hash, self.room.as_deref(), body.len()) {
+                limit = 0;
+            }
             if length > limit {
                 let error = failure.insert(SystemError::ReplyTooLarge { length, limit });
                 return session.reply(key, Reply::System(error.clone()));
