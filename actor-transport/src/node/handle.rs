@@ -337,7 +337,8 @@ impl Node {
         &self,
         id: &ActorId,
     ) -> Result<ActorRef<A>, SystemError> {
-        ActorRef::resolve(self, *id)
+        let handle = self.naming_guest(id.node());
+        ActorRef::resolve(handle.as_ref().unwrap_or(self), *id)
     }
 
     /// Connects to the node at `address` and returns its id. Reuses an existing connection.

@@ -110,6 +110,8 @@ enum HandleRole {
     ReadsGuest(Arc<Guest>),
     /// It belongs to a reference to an actor of this guest.
     CallsGuest(Arc<Guest>),
+    /// It belongs to a reference that equals those of this guest, but does not lead to it.
+    NamesGuest(Arc<Guest>),
 }
 
 /// Closes the node when the last handle is dropped.

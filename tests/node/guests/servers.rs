@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, Context, Group, Node, NodeBuilder, SystemError, distributed_actor};
+use distributed_actor::{ActorRef, Context, Dial, Group, Node, NodeBuilder, SystemError, distributed_actor};
 use futures::future::join_all;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{Shelf, is_unauthorized, settle, through};
 
@@ -24,6 +24,45 @@ impl Relay {
         let other: ActorRef<Relay> = ctx.system().service(&there, "relay").unwrap();
         other.bounce(there, here, hops - 1).metadata("user", "admin").await.unwrap()
     }
+}
+
+struct Partner;
+
+#[distributed_actor]
+impl Partner {
+    #[distributed]
+    fn link(&self, #[ctx] ctx: &Context<Self>, other: ActorRef<Partner>) {
+        ctx.link(&other);
+    }
+
+    #[distributed]
+    fn user(&self, #[ctx] ctx: &Context<Self>) -> Option<String> {
+        ctx.user().map(Into::into)
+    }
+
+    #[distributed]
+    fn crash(&self) {
+        panic!("on purpose");
+    }
+}
+
+/// Starts a node in memory, with a registered partner.
+async fn with_partner(build: impl FnOnce(NodeBuilder) -> NodeBuilder) -> (Node, ActorRef<Partner>) {
+    let node = build(Node::builder().listen("mem://?")).start().await.unwrap();
+    let partner = node.spawn(Partner);
+    node.register("partner", &partner).unwrap();
+    (node, partner)
+}
+
+fn partner_through_dial(client: &Node, server: &Node, user: Option<&'static str>) -> ActorRef<Partner> {
+    let server = server.clone();
+    let dial = Dial::with(move || {
+        let (near, far) = tokio::io::duplex(4096);
+        let accept = server.accept(far).as_guest();
+        tokio::spawn(if let Some(user) = user { accept.user(user) } else { accept });
+        std::future::ready(Ok::<_, String>(near))
+    });
+    client.service(dial, "partner").unwrap()
 }
 
 struct Server {
@@ -195,15 +234,93 @@ async fn an_impostor_neither_takes_the_place_of_a_server_nor_keeps_it_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_is_a_guest_can_be_dialed_at_its_listener_for_peers() {
-    let network = Network::seeded(1);
-    let one = Server::start_with(&network, |builder| builder.listen("sim://peers")).await;
-    let two = Server::start(&network).await;
-    let shop = one.shop_of(&two);
-    assert_eq!(shop.bump().await, Ok(1));
-    let back: ActorRef<Shelf> = two.node.service("sim://peers", "shop").unwrap();
-    assert_eq!(back.bump().await, Ok(1));
-    assert_eq!(shop.bump().await, Ok(2));
+async fn a_busy_server_that_is_a_guest_can_be_dialed_at_its_listener_for_peers() {
+    for seed in 0..12 {
+        let network = Network::seeded(seed);
+        network.latency(Duration::from_millis(2));
+        let one = Server::start_with(&network, |builder| builder.listen("sim://peers")).await;
+        let two = Server::start(&network).await;
+        let shop = one.shop_of(&two);
+        assert_eq!(shop.bump().await, Ok(1));
+        let busy = async {
+            let mut failures = 0;
+            for _ in 0..400 {
+                failures += usize::from(shop.bump().await.is_err());
+            }
+            failures
+        };
+        let back: ActorRef<Shelf> = two.node.service("sim://peers", "shop").unwrap();
+        let begun = Instant::now();
+        let (failures, answer) = tokio::join!(busy, async { (back.bump().await, begun.elapsed()) });
+        assert!(answer.0 == Ok(1) && answer.1 < Duration::from_secs(1), "seed {seed}: {answer:?}");
+        assert!(failures <= 1, "seed {seed}: {failures}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_impostor_cannot_end_an_actor_that_is_linked_to_the_real_node() {
+    let (host, of_host) = with_partner(NodeBuilder::guests).await;
+    let (real, of_real) = with_partner(|builder| builder).await;
+    of_host.link(host.lookup(real.address(), "partner").await.unwrap()).await.unwrap();
+    settle().await;
+    let (impostor, of_impostor) = with_partner(|builder| builder.guests().id(real.id())).await;
+    of_impostor.link(impostor.lookup(host.address(), "partner").await.unwrap()).await.unwrap();
+    settle().await;
+    assert!(of_impostor.crash().await.is_err());
+    settle().await;
+    assert_eq!(of_host.user().await, Ok(None));
+    assert_eq!(of_real.user().await, Ok(None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_link_to_a_callback_holds_although_its_server_was_dialed() {
+    let (one, callback) = with_partner(NodeBuilder::guests).await;
+    let (two, linked) = with_partner(NodeBuilder::guests).await;
+    two.connect(one.address()).await.unwrap();
+    let remote: ActorRef<Partner> = one.service(two.address(), "partner").unwrap();
+    remote.link(callback.clone()).await.unwrap();
+    settle().await;
+    assert!(callback.crash().await.is_err());
+    timeout(Duration::from_secs(5), linked.terminated()).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_dials_of_a_server_share_a_connection_unless_it_has_a_login() {
+    for calls_back in [false, true] {
+        for user in [None, Some("admin")] {
+            let (back, _of_back) = with_partner(NodeBuilder::guests).await;
+            let (front, _of_front) = with_partner(NodeBuilder::guests).await;
+            let first = partner_through_dial(&front, &back, user);
+            assert_eq!(first.user().await, Ok(user.map(Into::into)));
+            if calls_back {
+                back.connect(front.address()).await.unwrap();
+            }
+            let second = partner_through_dial(&front, &back, None).user().await;
+            assert_eq!(second.ok(), if user.is_none() { Some(None) } else { None }, "{calls_back}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_callback_of_a_server_equals_the_reference_that_its_id_resolves_to() {
+    let back = Node::builder().listen("mem://?").guests().start().await.unwrap();
+    let shop = back.spawn(Shelf::default());
+    back.register("shop", &shop).unwrap();
+    let front = Node::builder().listen("mem://?").guests().start().await.unwrap();
+    let remote: ActorRef<Shelf> = front.service(back.address(), "shop").unwrap();
+    remote.keep(front.spawn(Shelf::default())).await.unwrap();
+    let callback = shop.last().await.unwrap();
+    assert_eq!(back.resolve::<Shelf>(callback.id()).unwrap(), callback);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_known_node_that_is_only_a_guest_is_listed_as_connected() {
+    let (one, _of_one) = with_partner(NodeBuilder::guests).await;
+    let (two, _of_two) = with_partner(NodeBuilder::guests).await;
+    two.introduce(one.id(), one.addresses());
+    one.connect(two.address()).await.unwrap();
+    let peers = two.peers();
+    assert!(matches!(&peers[..], [peer] if peer.connected && peer.addresses == one.addresses()), "{peers:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -207,6 +207,43 @@ async fn a_proven_node_replaces_a_server_that_has_claimed_its_id_first() {
 }
 
 #[tokio::test]
+async fn a_proven_node_that_dials_is_not_kept_out_by_a_server_that_has_claimed_its_id() {
+    let ca = DevelopmentCa::new().unwrap();
+    let honest = certified(&ca).start().await.unwrap();
+    let impostor = serve(Node::builder().id(honest.id())).await;
+    let client = certified(&ca).transport(wss(&ca).allow_tls_proxy()).start().await.unwrap();
+    client.connect(front(&ca, &impostor).await).await.unwrap();
+    assert_eq!(honest.connect(client.address()).await, Ok(client.id()));
+}
+
+#[tokio::test]
+async fn the_references_of_a_server_with_a_certificate_are_equal_on_both_connections() {
+    #[derive(Default)]
+    struct Peers(Vec<ActorRef<Peers>>);
+
+    #[distributed_actor]
+    impl Peers {
+        #[distributed]
+        fn add(&mut self, peer: ActorRef<Peers>) -> bool {
+            let is_known = self.0.contains(&peer);
+            self.0.push(peer);
+            is_known
+        }
+    }
+
+    let ca = DevelopmentCa::new().unwrap();
+    let one = certified(&ca).guests().start().await.unwrap();
+    let two = certified(&ca).guests().start().await.unwrap();
+    let of_one = one.spawn(Peers::default());
+    let of_two = two.spawn(Peers::default());
+    one.register("peers", &of_one).unwrap();
+    two.register("peers", &of_two).unwrap();
+    assert_eq!(of_two.add(two.lookup(one.address(), "peers").await.unwrap()).await, Ok(false));
+    let remote: ActorRef<Peers> = one.lookup(two.address(), "peers").await.unwrap();
+    assert_eq!(remote.add(of_one).await, Ok(true));
+}
+
+#[tokio::test]
 async fn a_server_with_both_kinds_of_listeners_keeps_the_session_that_came_first() {
     let ca = DevelopmentCa::new().unwrap();
     let server = serve(certified(&ca)).await;

@@ -253,8 +253,10 @@ pub(super) fn link_signal(
     if is_new && let Err(error) = admit(link) {
         return reply.send(Err(error));
     }
+    // A contested guest could speak for another peer's actor. If its own actor is linked, a watch reports the end.
     if let Some(actor) = link.inner.actors.get(instance)
         && (!is_new || !actor.is_local_only())
+        && !link.is_contested()
     {
         actor.link_signal(from, signal);
     }

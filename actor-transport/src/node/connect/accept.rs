@@ -20,14 +20,15 @@ use super::{
     entrance::{ConnectionSlot, Entrance},
     failure::{not_connected, unauthorized},
     handshake::{receive, send},
-    identity::check,
+    identity::{check, proves_id},
     login::{PendingUser, log_in},
     refused::RefusedReason,
     terms::{MadeBy, Side, Standing, Terms},
+    tls_proxy::dismiss_stand_in,
     turns::HandshakeTurn,
 };
 use crate::{
-    Address,
+    Address, Proof,
     node::{
         Inner, NodeStage, PeerLink,
         guests::servers::takes_guests,
@@ -153,29 +154,24 @@ pub(crate) async fn welcome_unlisted(
 }
 
 /// Returns the link for a connection that a peer has dialed, if this connection is to have one.
-fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<PeerLink>, Reject> {
+fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms, proof: &Proof) -> Result<Arc<PeerLink>, Reject> {
     if inner.stage() != NodeStage::Running {
         return Err(Reject::ShuttingDown);
     }
     let accepted = if terms.standing != Standing::Trusted {
-        // A node that is connected already uses that connection. It cannot if this node has dialed it, and is its guest.
-        let can_share = |link: Arc<PeerLink>| {
-            !takes_guests(hello)
-                || matches!(link.side(), Some(Side::Acceptor { .. }))
-                || inner.peers.is_member(hello.node)
-        };
-        if inner.peers.attached(hello.node).is_some_and(can_share) {
+        if link_for_guest_to_share(inner, hello).is_some() {
             return Err(Reject::Duplicate);
         }
         let user = terms.user.as_ref().map(|user| &user.name);
         inner.end_former_login(hello, user);
-        let accepted = inner.peers.take_guest(inner, hello, user)?;
+        let accepted = inner.peers.take_guest(inner, hello, user, proves_id(proof))?;
         // If the guest has released references while it was away, those messages were lost.
         inner.lent.check_all(accepted.link.key());
         inner.check_loans();
         accepted
     } else {
         inner.note_dial_back(hello.node);
+        dismiss_stand_in(inner, proof, hello);
         // The dialer has one link to this node, so it has given up any connection as a guest.
         inner.dismiss_guest(hello.node);
         // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
@@ -191,6 +187,22 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<
     Ok(accepted.link)
 }
 
+/// Returns the trusted link that a node has to use instead of coming as a guest. It cannot if this node has dialed it, and is its guest.
+fn link_for_guest_to_share(inner: &Inner, hello: &PeerHello) -> Option<Arc<PeerLink>> {
+    let link = inner.peers.attached(hello.node)?;
+    let has_dialed = matches!(link.side(), Some(Side::Acceptor { .. }));
+    if !takes_guests(hello) || has_dialed || inner.peers.is_member(hello.node) { Some(link) } else { None }
+}
+
+/// Returns the connections of this node that the sender of a refused hello may have as its own.
+fn links_of_dialer(inner: &Inner, hello: &PeerHello, terms: &Terms) -> Vec<Arc<PeerLink>> {
+    let is_server_and_guest = terms.standing != Standing::Trusted && takes_guests(hello);
+    if is_server_and_guest && link_for_guest_to_share(inner, hello).is_none() {
+        return inner.claimants_of(hello.node).iter().filter_map(|guest| guest.link(inner)).collect();
+    }
+    inner.peers.any_link(hello.node).into_iter().collect()
+}
+
 /// Returns the refusal of a second connection from a node that is connected already.
 ///
 /// A dialer that must not use the login of another connection gets this node's id if neither connection has a login.
@@ -198,8 +210,9 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<
 fn refuse_duplicate(inner: &Inner, hello: &PeerHello, terms: &Terms) -> Reject {
     let is_asking = hello.features & feature::LOGIN != 0;
     let has_no_login =
-        |link: Arc<PeerLink>| link.is_attached() && link.side() != Some(Side::Acceptor { has_login: true });
-    if is_asking && !terms.has_login() && inner.peers.any_link(hello.node).is_some_and(has_no_login) {
+        |link: &Arc<PeerLink>| link.is_attached() && link.side() != Some(Side::Acceptor { has_login: true });
+    let links = links_of_dialer(inner, hello, terms);
+    if is_asking && !terms.has_login() && !links.is_empty() && links.iter().all(has_no_login) {
         // The answer to a dialer that only asks for this node's id.
         Reject::NodeReplaced { actual: inner.id }
     } else {
@@ -349,7 +362,7 @@ async fn shake_hands(
         inner.connector.crossings.admit_larger().await;
     }
     // `link_for` takes effect at once, so it comes last.
-    let link = match allowed.and_then(|()| link_for(inner, &hello, &terms)) {
+    let link = match allowed.and_then(|()| link_for(inner, &hello, &terms, &proof)) {
         Ok(link) => link,
         Err(reject) => {
             match reject {

@@ -110,6 +110,7 @@ async fn try_addresses(link: &Arc<PeerLink>) {
             continue;
         }
         let until = later(now(), inner.limits.handshake_time_max);
+        let mut wait = DUPLICATE_WAIT;
         let attempt = loop {
             let attempt = match inner.peers.set_dial(link, DialStage::UnderWay) {
                 Some(sessions) => before(pin!(link.settled()), reach(inner, &address, node, sessions)).await,
@@ -122,12 +123,16 @@ async fn try_addresses(link: &Arc<PeerLink>) {
             }
             // The peer's own dial may have made it a guest here, and this is its listener for trusted peers. It has room for
             // only one connection to this node, which has to be the trusted one.
-            if !link.is_attached() && inner.guest(node).is_some() && inner.dismiss_guest(node) {
+            if !link.is_attached() && inner.guest(node).is_some() {
+                inner.peers.keep_guest_out(node);
+                inner.dismiss_guest(node);
+                // The refused guest waits for the whole time, so this dial comes again first.
+                wait = DUPLICATE_WAIT / 2;
                 continue;
             }
             // The peer prefers its own dial. That connection arrives soon, unless it fails.
             inner.peers.set_dial(link, DialStage::Waiting);
-            if timeout(DUPLICATE_WAIT.min(inner.limits.handshake_time_max), link.settled()).await.is_ok() {
+            if timeout(wait.min(inner.limits.handshake_time_max), link.settled()).await.is_ok() {
                 return;
             }
         };

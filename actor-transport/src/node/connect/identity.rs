@@ -13,6 +13,15 @@ use crate::{
 /// What the program attaches to a connection, for the methods that the peer calls.
 pub(crate) type PeerValues = Vec<Arc<dyn Any + Send + Sync>>;
 
+/// Returns `true` if a hello that has passed [`check`] with this proof has the right name and node id.
+pub(super) fn proves_id(proof: &Proof) -> bool {
+    match proof {
+        #[cfg(feature = "proofs")]
+        Proof::Certificate(_) => true,
+        _ => false,
+    }
+}
+
 /// The identity of a peer, as passed to the hook of [`NodeBuilder::authorize`](crate::NodeBuilder::authorize).
 #[derive(Debug, Clone)]
 #[non_exhaustive]
@@ -72,11 +81,7 @@ impl PeerIdentity {
     /// Returns the peer's name if its certificate proves it.
     #[must_use]
     pub fn proven_name(&self) -> Option<&str> {
-        match self.proof {
-            #[cfg(feature = "proofs")]
-            Proof::Certificate(_) => Some(&self.name),
-            _ => None,
-        }
+        if proves_id(&self.proof) { Some(&self.name) } else { None }
     }
 
     /// Returns what the transport has proven about the peer.

@@ -127,6 +127,8 @@ pub(super) struct KnownNode {
     /// `true` if the peer's latest connection has had a user. One that this node dials would have none, and would outlast a logout.
     pub(super) needs_login: bool,
     pub(super) dial: DialStage,
+    /// Set once the present dial has dismissed the peer as a guest. Until that dial ends, the guest is not admitted again.
+    pub(super) keeps_guest_out: bool,
 }
 
 impl KnownNode {

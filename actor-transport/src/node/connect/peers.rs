@@ -106,6 +106,7 @@ impl Peers {
         let link = PeerLink::new(inner, node, None, SessionOrder::next(orders, node));
         peer.link = Some(link.clone());
         peer.dial = DialStage::Waiting;
+        peer.keeps_guest_out = false;
         Ok((link, true))
     }
 
@@ -176,6 +177,7 @@ impl Peers {
         inner: &Arc<Inner>,
         hello: &PeerHello,
         user: Option<&Arc<str>>,
+        is_proven: bool,
     ) -> Result<AcceptedLink, Reject> {
         let mut table = lock(&self.table);
         if table.closed {
@@ -184,18 +186,32 @@ impl Peers {
         // A guest has an entry only while it has a link. Any other entry belongs to a node, whose id the guest must not
         // take.
         let is_other = |peer: &KnownNode| peer.link.as_ref().is_none_or(|link| link.guest.is_none());
+        let is_dialed = |peer: &KnownNode| peer.link.as_ref().is_some_and(|link| link.side().is_none());
         let known = match table.peers.get(&hello.node) {
+            Some(peer) if peer.keeps_guest_out && is_dialed(peer) => return Err(Reject::Duplicate),
             Some(peer) if peer.is_member => KnownAs::Member,
             Some(peer) if is_other(peer) => KnownAs::Node,
             _ => KnownAs::Nothing,
         };
-        let guest = inner.admit_guest(hello, user, known)?;
+        let guest = inner.admit_guest(hello, user, is_proven, known)?;
         let key = guest.key();
         let link = PeerLink::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, key));
         let superseded = table.heard_of(key).link.replace(link.clone());
         drop(table);
         writer::start(&link);
         Ok(AcceptedLink { link, superseded })
+    }
+
+    /// Refuses guests with this id until the present dial has ended.
+    pub(super) fn keep_guest_out(&self, node: NodeId) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.keeps_guest_out = true;
+        }
+    }
+
+    /// Returns `true` if the table has an entry with this id.
+    pub(crate) fn has(&self, node: NodeId) -> bool {
+        lock(&self.table).peers.contains_key(&node)
     }
 
     /// Records that a peer has logged in. It is dialed only if it is a member, or if the program connects to its address.
@@ -481,15 +497,23 @@ impl Peers {
         peer.learn(addresses);
     }
 
-    /// Lists the peers, with each id once. A guest is listed under the id that it claims, unless a node has that.
+    /// Lists the peers, with each id once. A guest is listed under the id that it claims. A node with that id gives the
+    /// addresses, and also the session if it is connected.
     pub(crate) fn list(&self) -> Vec<PeerInfo> {
         let mut listed = BTreeMap::new();
         for (key, peer) in &lock(&self.table).peers {
             let id = peer.link.as_ref().map_or(*key, |link| link.peer());
-            if id == *key || !listed.contains_key(&id) {
-                let connected = peer.link.as_ref().is_some_and(|link| link.is_attached());
-                let session = peer.link.as_ref().map(|link| link.session.peek(Session::stats));
-                listed.insert(id, PeerInfo { id, addresses: peer.addresses.clone(), connected, session });
+            let info =
+                listed.entry(id).or_insert(PeerInfo { id, addresses: Vec::new(), connected: false, session: None });
+            let is_node = id == *key;
+            if is_node {
+                info.addresses.clone_from(&peer.addresses);
+            }
+            if let Some(link) = &peer.link
+                && (!info.connected || (is_node && link.is_attached()))
+            {
+                info.connected = link.is_attached();
+                info.session = Some(link.session.peek(Session::stats));
             }
         }
         listed.into_values().collect()

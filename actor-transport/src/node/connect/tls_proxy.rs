@@ -49,8 +49,8 @@ impl Server {
     }
 }
 
-/// Ends the session through a proxy with a node that has just accepted a connection, and proven its id there. That node
-/// would have refused a second session, so the first one is lost, or is another server's.
+/// Ends the session through a proxy with a node that has just proven its id on another connection. That node
+/// has one session at a time, so the first one is lost, or is another server's.
 pub(super) fn dismiss_stand_in(inner: &Inner, proof: &Proof, hello: &PeerHello) {
     #[cfg(feature = "proofs")]
     if matches!(proof, Proof::Certificate(_))

@@ -1,6 +1,6 @@
 //! Guests: peers that reach only what they were given.
 //!
-//! A guest can claim any node id. So the node finds a guest's link only through its [`Guest`], and never by an id alone.
+//! A guest can claim any node id. So calls find a guest's link only through its [`Guest`], and never by an id alone.
 //!
 //! A `Guest` outlasts its connections, and has the same user in all of them.
 
@@ -34,7 +34,9 @@ use crate::{
 };
 
 const ID_IS_TAKEN: &str = "the guest has the id of a node that this one knows; two servers that call each other both \
-                           need `guests()`, or else a second listener for peers";
+                           need `guests()` and version 0.1.7, or else a second listener for peers";
+const ID_OF_MEMBER: &str = "the guest has the id of a node that this one knows as a member of its cluster; a member has \
+                            to dial the second listener, which is for peers";
 
 /// As what a node knows the id that a guest claims.
 #[derive(Clone, Copy)]
@@ -90,7 +92,9 @@ pub(crate) struct Guest {
     pub(crate) alias: NodeId,
     /// The id under which the tables of peers and loans list the guest: its node id, or else its alias (`servers.rs`).
     key: NodeId,
-    is_rival: bool,
+    kind: GuestKind,
+    /// `true` if a certificate has proven its node id.
+    is_proven: bool,
     /// The user for whom other guests take its node id. Set when one of them is first sent a reference to its actors.
     id_owner: OnceLock<Arc<IdOwner>>,
     /// Set once the alias was written, perhaps to a store.
@@ -312,6 +316,7 @@ impl Inner {
         &self,
         hello: &PeerHello,
         user: Option<&Arc<str>>,
+        is_proven: bool,
         known: KnownAs,
     ) -> Result<Arc<Guest>, Reject> {
         let node = hello.node;
@@ -319,7 +324,7 @@ impl Inner {
         let is_server = takes_guests(hello);
         let is_id_taken = match known {
             // A member would take its connection as a guest for its link to this node.
-            KnownAs::Member => true,
+            KnownAs::Member => return Err(Reject::Unauthorized(ID_OF_MEMBER.into())),
             _ if is_server => false,
             KnownAs::Node => true,
             // A client that does not listen leaves the table of peers with its connection, so its loans are checked, too.
@@ -328,21 +333,20 @@ impl Inner {
         if is_id_taken {
             return Err(Reject::Unauthorized(ID_IS_TAKEN.into()));
         }
+        let new_guest = |kind| self.new_guest(node, user.cloned(), kind, is_proven);
         let token = self.token_of_guest(node);
         let is_other_token = token.is_some() && token != hello.lost_token;
         // The former guest itself would show no token while it still has its session.
         if is_server && is_other_token && hello.lost_token.is_some() {
-            return Ok(self.new_guest(node, user.cloned(), GuestKind::Rival));
+            return Ok(new_guest(GuestKind::Rival));
         }
         let guest = match former {
             _ if is_other_token => return Err(Reject::Duplicate),
             Some(guest) if token.is_some() && guest.user.as_ref() == user => guest,
             // A guest of an earlier release has no token.
-            Some(_) if is_server && token.is_none() => {
-                return Ok(self.new_guest(node, user.cloned(), GuestKind::Rival));
-            }
-            None if is_server => self.new_guest(node, user.cloned(), GuestKind::Server),
-            None if !self.lent.has(node) => self.new_guest(node, user.cloned(), GuestKind::Client),
+            Some(_) if is_server && token.is_none() => return Ok(new_guest(GuestKind::Rival)),
+            None if is_server => new_guest(GuestKind::Server),
+            None if !self.lent.has(node) => new_guest(GuestKind::Client),
             _ => return Err(Reject::Duplicate),
         };
         *lock(&guest.token) = hello.connection.token;
@@ -350,7 +354,7 @@ impl Inner {
     }
 
     /// Creates a guest with a new alias, and lists it under both its id and that alias.
-    fn new_guest(&self, node: NodeId, user: Option<Arc<str>>, kind: GuestKind) -> Arc<Guest> {
+    fn new_guest(&self, node: NodeId, user: Option<Arc<str>>, kind: GuestKind, is_proven: bool) -> Arc<Guest> {
         // Derived from the node's random id, so that a simulated run can be repeated.
         let upper_half = u128::from(split_mix(self.mint_call())) << 64;
         let alias = NodeId::from_bits(self.id.to_bits() ^ upper_half ^ 1);
@@ -359,14 +363,15 @@ impl Inner {
             user,
             alias,
             key: if kind == GuestKind::Client { node } else { alias },
-            is_rival: kind == GuestKind::Rival,
+            kind,
+            is_proven,
             id_owner: OnceLock::new(),
             is_alias_used: AtomicBool::new(false),
             token: Mutex::default(),
             has_left: AtomicBool::new(false),
             passes: WeakTable::default(),
         });
-        if guest.is_rival {
+        if kind == GuestKind::Rival {
             self.guests.rivals.insert(alias, &guest);
         } else {
             self.guests.by_id.insert(node, &guest);
@@ -377,8 +382,7 @@ impl Inner {
 
     /// Ends the references and the connections of the guests with this id. Returns `false` if there is none.
     pub(crate) fn dismiss_guest(&self, node: NodeId) -> bool {
-        let mut guests = self.rivals_of(node);
-        guests.extend(self.guest(node));
+        let guests = self.claimants_of(node);
         for guest in guests.iter().filter(|guest| guest.is_server()) {
             guest.dismiss(self);
         }

@@ -2,7 +2,7 @@
 //!
 //! This node may dial such a guest's node, and then has two connections with the same node id at their other ends. Only the one that
 //! it has dialed proves anything. So the guest and the node are two peers: the node's tables list the guest under its alias, which is
-//! its *key*, and its references are not equal to those of the node. Neither peer has to make way for the other.
+//! its *key*. Neither peer has to make way for the other. Their references are equal only if a certificate has proven the guest's id.
 //!
 //! Every client of a server knows that server's id. So a guest that has claimed it first must not keep the server out. A later one
 //! is admitted beside it as a *rival*, which cannot come back to its references.
@@ -11,9 +11,9 @@ use std::sync::Arc;
 
 use actor_core::{ActorId, NodeId};
 
-use super::Guest;
+use super::{Guest, GuestKind};
 use crate::{
-    node::{Inner, Node, PeerLink},
+    node::{HandleRole, Inner, Node, PeerLink},
     protocol::{PeerHello, feature},
 };
 
@@ -25,7 +25,16 @@ pub(crate) fn takes_guests(hello: &PeerHello) -> bool {
 impl Guest {
     /// Returns `true` if the guest is a peer of its own beside a node with the same id.
     pub(crate) fn is_server(&self) -> bool {
-        self.key != self.node
+        self.kind != GuestKind::Client
+    }
+
+    /// Returns what tells the guest's references from those that other peers pass under the same id.
+    fn origin(&self) -> Option<NodeId> {
+        match self.kind {
+            GuestKind::Server if !self.is_proven => Some(self.node),
+            GuestKind::Rival if !self.is_proven => Some(self.alias),
+            _ => None,
+        }
     }
 
     /// Returns the id under which this node holds an actor that the guest has lent it.
@@ -38,6 +47,12 @@ impl PeerLink {
     /// Returns the id under which the node's tables list the peer.
     pub(crate) fn key(&self) -> NodeId {
         self.guest.as_ref().map_or(self.peer(), |guest| guest.key)
+    }
+
+    /// Returns `true` if the peer is a guest whose id may belong to another peer of this node.
+    pub(crate) fn is_contested(&self) -> bool {
+        let Some(guest) = self.guest.as_ref().filter(|guest| guest.origin().is_some()) else { return false };
+        self.inner.peers.has(guest.node) || self.inner.claimants_of(guest.node).len() > 1
     }
 
     /// Returns the id under which this node holds an actor that the peer has named.
@@ -66,16 +81,28 @@ impl Node {
 
     /// Returns what tells a reference with this handle from those that other peers have passed under the same id.
     pub(crate) fn origin_of(&self, id: &ActorId) -> Option<NodeId> {
-        let guest = self.guest_at(id.node()).filter(|guest| guest.is_server())?;
-        Some(if guest.is_rival { guest.alias } else { guest.node })
+        match self.role.as_deref()? {
+            HandleRole::CallsGuest(guest) | HandleRole::NamesGuest(guest) if guest.node == id.node() => guest.origin(),
+            _ => None,
+        }
+    }
+
+    /// Returns the handle for a reference that the program makes from an id, if a guest is the only peer with that node id.
+    pub(crate) fn naming_guest(&self, node: NodeId) -> Option<Self> {
+        let guest = self.inner.guest(node).filter(|guest| guest.origin().is_some())?;
+        if self.inner.peers.has(node) {
+            return None;
+        }
+        Some(Self::with_role(self.inner.clone(), Some(HandleRole::NamesGuest(guest))))
     }
 }
 
 impl Inner {
-    /// Returns the rivals that claim this id.
-    pub(super) fn rivals_of(&self, node: NodeId) -> Vec<Arc<Guest>> {
-        let mut rivals = self.guests.rivals.values();
-        rivals.retain(|rival| rival.node == node);
-        rivals
+    /// Returns all guests that claim this id, with the rivals.
+    pub(crate) fn claimants_of(&self, node: NodeId) -> Vec<Arc<Guest>> {
+        let mut guests = self.guests.rivals.values();
+        guests.retain(|rival| rival.node == node && !rival.has_left());
+        guests.extend(self.guest(node));
+        guests
     }
 }

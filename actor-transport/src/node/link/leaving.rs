@@ -67,18 +67,18 @@ impl AwaitedReceipts {
         if link.has_had_cast.load(Ordering::Relaxed) {
             return false;
         }
-        self.0.get(&link.peer).is_some_and(|(_, since)| now() >= later(*since, ROUND_TRIP_MAX))
+        self.0.get(&link.key()).is_some_and(|(_, since)| now() >= later(*since, ROUND_TRIP_MAX))
     }
 
     /// Records which receipt the peer owes now, if any. The time starts over with each new number.
     fn update(&mut self, link: &PeerLink) {
         if link.session.peek(Session::has_delivered) {
-            self.0.remove(&link.peer);
+            self.0.remove(&link.key());
             return;
         }
         let number = link.session.peek(Session::next_receipt);
-        if self.0.get(&link.peer).is_none_or(|(known, _)| *known != number) {
-            self.0.insert(link.peer, (number, now()));
+        if self.0.get(&link.key()).is_none_or(|(known, _)| *known != number) {
+            self.0.insert(link.key(), (number, now()));
         }
     }
 }
