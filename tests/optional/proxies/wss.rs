@@ -42,7 +42,7 @@ impl Witness {
 /// Returns the name that a server has proven to its client, and whether it may start actors there.
 async fn standing(server: &Node, client: &Node) -> (Option<String>, bool) {
     let witness = client.spawn(Witness);
-    let remote: ActorRef<Witness> = server.resolve(&ActorRef::id(&witness)).unwrap();
+    let remote: ActorRef<Witness> = server.resolve(ActorRef::id(&witness)).unwrap();
     let name = remote.proven_name().await.unwrap();
     match server.spawn_on(client.id(), Witness::spawn_create()).await {
         Ok(_) => (name, true),
