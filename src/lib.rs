@@ -373,6 +373,7 @@
 //! | `process` | [`process`]: async functions with typed mailboxes and selective receive |
 //! | `signal` | [`signal::wait_for_exit`]; comes with `cluster` |
 //! | `shared-secret` | `NodeBuilder::shared_secret`: nodes prove that they know the same secret |
+//! | `compression` | `NodeBuilder::compression`: long messages are compressed, for slow networks |
 //! | `development-ca` | [`security::DevelopmentCa`], certificates for development and tests |
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
@@ -392,6 +393,8 @@ pub use actor_entity::PostgresStore;
 pub use actor_entity::{Cursor, FileStore, Log, MemoryStore, Table};
 #[cfg(feature = "gateway")]
 pub use actor_gateway::{Gateway, GrpcService};
+#[cfg(feature = "compression")]
+pub use actor_transport::Compression;
 #[cfg(feature = "entities")]
 pub use actor_transport::Live;
 #[cfg(not(target_family = "wasm"))]

@@ -31,6 +31,10 @@ impl ByteCount {
 }
 
 impl Counted {
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     pub(crate) fn add(&mut self, bytes: u64) {
         self.bytes = self.bytes.saturating_add(bytes);
         self.count.0.fetch_add(bytes, Ordering::Relaxed);

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_wire::{EncodeBuffer, Instant, NodeId, SystemError, Terminated};
+use actor_wire::{EncodeBuffer, Instant, NodeId, SystemError, Terminated, compression::Compression};
 use bytes::Bytes;
 
 use super::{
@@ -132,6 +132,9 @@ pub struct InboundCall {
     /// The encoded arguments, in one piece. Short arguments are a slice of the buffer they were read into and keep that
     /// buffer alive. Copy them before queueing the call for long.
     pub body: Bytes,
+    /// Set if the arguments are compressed. The session has checked their plain length, and charged it as credit.
+    #[doc(hidden)]
+    pub compression: Option<Compression>,
 }
 
 /// What led to a call from the peer.

@@ -6,6 +6,7 @@ use super::{
     event::CallKey,
     frame::CallId,
     limits::Limits,
+    payload::ReplyHead,
     shares::{Batch, Claim, Shares},
 };
 
@@ -38,7 +39,7 @@ pub(crate) struct Flight {
     /// ends.
     pub(crate) bulk_end: Option<(usize, u64)>,
     /// An incomplete reply, and whether it is the method's own error.
-    pub(crate) reply: Option<Box<Partial<bool>>>,
+    pub(crate) reply: Option<Box<Partial<ReplyHead>>>,
 }
 
 /// All slots, up to the limit of calls in flight.

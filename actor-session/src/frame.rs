@@ -2,9 +2,11 @@
 
 mod encoding;
 
-use actor_wire::{NodeId, Terminated};
+use actor_wire::{NodeId, Terminated, compression::Compression};
 
-pub(super) use self::encoding::{ITEMS_END, clip_addresses, put_addresses, put_node, read_addresses, read_node};
+pub(super) use self::encoding::{
+    COMPRESSED, ITEMS_END, clip_addresses, put_addresses, put_node, read_addresses, read_node,
+};
 
 /// Longest name of a method, in bytes.
 ///
@@ -204,6 +206,16 @@ pub(crate) struct Pause {
     pub(crate) instance: u64,
     /// `true` asks the peer to hold back its casts to the actor, and `false` lets it go on.
     pub(crate) is_paused: bool,
+}
+
+/// A COMPRESSED frame, which wraps the first frame of a compressed message. Like [`Pause`], it cannot be a variant of [`Frame`].
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CompressedFrame<'a> {
+    /// The algorithm of the message.
+    pub algorithm: Compression,
+    /// A call, a cast, a reply or items.
+    pub frame: Frame<'a>,
 }
 
 /// The id of a call: one of the caller's slots, and how often that slot was used before, modulo 2^16.

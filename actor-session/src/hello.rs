@@ -126,6 +126,9 @@ pub mod feature {
     pub const READINESS: u64 = 1 << 15;
     /// The node reads the mark of a follow-up at the front of a call's chain.
     pub(crate) const FOLLOW_UPS: u64 = 1 << 16;
+    /// The node reads messages that are compressed with LZ4. It depends on how the program was built, so [`ALL`] lacks it.
+    #[doc(hidden)]
+    pub const LZ4: u64 = 1 << 18;
     /// Concerns one connection: its dialer has a listener for guests, so the acceptor may be its guest, too.
     #[doc(hidden)]
     pub const TAKES_GUESTS: u64 = 1 << 19;
@@ -150,6 +153,7 @@ pub mod feature {
     #[must_use]
     pub fn of(limits: &Limits) -> u64 {
         let all = if actor_wire::IN_PAGE { ALL & !JSON } else { ALL };
+        let all = if actor_wire::compression::IS_AVAILABLE { all | LZ4 } else { all };
         if limits.inbound_bytes_max >= Limits::default().inbound_bytes_max { all } else { all & !RESERVE }
     }
 }

@@ -5,7 +5,10 @@ use std::{
     task::Waker,
 };
 
-use actor_wire::{EncodeBuffer, Instant, SystemError};
+use actor_wire::{
+    EncodeBuffer, Instant, SystemError,
+    compression::{self, Compression, DecompressError},
+};
 use bytes::Bytes;
 
 use super::{
@@ -50,8 +53,30 @@ pub struct InboundItems {
     pub body: Bytes,
     /// `true` if the source had hardly any credit left for further items.
     pub(crate) needs_credit: bool,
-    /// The items stay in memory until their reader has taken the last one.
-    pub(crate) _counted: Counted,
+    /// Set while `body` is compressed.
+    pub(crate) compression: Option<Compression>,
+    /// The plain length. The items stay in memory until their reader has taken the last one.
+    pub(crate) counted: Counted,
+}
+
+impl InboundItems {
+    pub(crate) fn new(head: ItemsHead, body: Bytes, counted: Counted) -> Self {
+        let ItemsHead { count, needs_credit, compression, .. } = head;
+        Self { count, body, needs_credit, compression, counted }
+    }
+
+    /// Brings `body` into its plain form, whose memory is counted already.
+    ///
+    /// # Errors
+    /// If the items cannot be decompressed.
+    #[doc(hidden)]
+    #[inline]
+    pub fn decompress(&mut self) -> Result<(), DecompressError> {
+        if let Some(algorithm) = self.compression.take() {
+            self.body = compression::decompress(algorithm, &self.body)?;
+        }
+        Ok(())
+    }
 }
 
 /// A frame of items without its stream and its payload.
@@ -60,6 +85,7 @@ pub(crate) struct ItemsHead {
     pub(crate) count: u32,
     pub(crate) needs_credit: bool,
     pub(crate) total: Option<u64>,
+    pub(crate) compression: Option<Compression>,
 }
 
 /// The streams of a session.
@@ -245,7 +271,7 @@ impl IncomingStream {
     #[inline]
     pub(crate) fn held(&self) -> u64 {
         let partial = self.partial.as_ref().map_or(0, |partial| partial.assembly.received());
-        self.batches.iter().fold(partial, |held, (items, _)| held.saturating_add(items.body.len() as u64))
+        self.batches.iter().fold(partial, |held, (items, _)| held.saturating_add(items.counted.bytes()))
     }
 }
 

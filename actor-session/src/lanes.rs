@@ -5,7 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use bytes::{Buf, Bytes};
 
 use super::{counted::Counted, frame::CallId, request::Pending};
-use actor_wire::Terminated;
+use actor_wire::{Terminated, compression::Compression};
 
 /// Identifies a lane. Messages in one lane keep their order. Messages in different lanes can overtake each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -25,6 +25,7 @@ pub(crate) struct Message {
     /// The rest of the payload.
     pub(crate) payload: VecDeque<Bytes>,
     pub(crate) total: u64,
+    pub(crate) compression: Option<Compression>,
     /// `true` if its first frame was written.
     pub(crate) begun: bool,
     /// The whole message stays in memory until its last chunk has left.
@@ -251,6 +252,7 @@ mod tests {
     #[test]
     fn nothing_is_left_of_a_lane_when_all_of_it_has_arrived() {
         let message = || Message {
+            compression: None,
             what: MessageKind::Terminated { instance: 1, how: Terminated::Stopped },
             payload: VecDeque::new(),
             total: 0,

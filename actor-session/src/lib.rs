@@ -44,6 +44,7 @@ mod output;
 mod pacer;
 mod passing;
 mod paused;
+mod payload;
 mod probes;
 mod queued_items;
 mod reply_bytes;
@@ -63,7 +64,9 @@ mod wire;
 pub use self::{
     byte_stream::ByteStreamId,
     connection_facts::{ConnectionFacts, SessionToken},
+    frame::CompressedFrame,
     loopback::LoopbackPorts,
+    payload::ArrivedReply,
     session::IncompleteRequests,
 };
 pub use self::{

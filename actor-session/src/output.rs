@@ -3,10 +3,11 @@
 use std::collections::VecDeque;
 
 use crate::checksum::Hasher;
+use actor_wire::compression::Compression;
 use bytes::{Bytes, BytesMut};
 
 use super::{
-    frame::{Frame, Pause},
+    frame::{CompressedFrame, Frame, Pause},
     input::{PREFIX_LENGTH_MAX, prefix_length},
     wire::Head,
 };
@@ -64,15 +65,15 @@ impl Output {
     /// Writes a whole frame.
     #[inline]
     pub(crate) fn frame(&mut self, frame: &Frame<'_>) {
-        self.frame_of_pieces(frame, &[]);
+        self.frame_of_pieces(frame, None, &[]);
     }
 
     /// Writes a whole frame that ends with `pieces`.
-    pub(crate) fn frame_of_pieces(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
+    pub(crate) fn frame_of_pieces(&mut self, frame: &Frame<'_>, compression: Option<Compression>, pieces: &[Bytes]) {
         let is_message =
             matches!(frame, Frame::Call { .. } | Frame::Cast { .. } | Frame::Reply { .. } | Frame::Error { .. });
         self.messages = self.messages.saturating_add(usize::from(is_message));
-        self.open(frame, pieces);
+        self.open(frame, compression, pieces);
         if !self.sealed {
             for piece in pieces {
                 self.bytes.extend_from_slice(piece);
@@ -81,13 +82,17 @@ impl Output {
     }
 
     /// Writes a frame except for its end, `pieces`. The caller sends those after it, without copying them.
-    pub(crate) fn open(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
+    /// `compression` is set for the first frame of a compressed message.
+    pub(crate) fn open(&mut self, frame: &Frame<'_>, compression: Option<Compression>, pieces: &[Bytes]) {
         // Only one of the two buffers is used. Both are declared here so that they outlive `head`.
         let mut room;
         let mut long;
         let head = if frame.fits_head() {
             room = Head::ROOM;
             let mut head = Head::new(&mut room);
+            if let Some(algorithm) = compression {
+                CompressedFrame::put_prefix(algorithm, &mut head);
+            }
             frame.put_fields(&mut head);
             head.into_bytes()
         } else {

@@ -6,9 +6,10 @@ use actor_wire::{EncodeBuffer, Instant, SystemError};
 use bytes::Bytes;
 
 use super::{
-    event::{CallKey, Recipient, ReplyBody},
+    event::{CallKey, Recipient},
     frame::TRACE_LENGTH,
     methods::RemoteMethod,
+    payload::ArrivedReply,
 };
 
 /// A call or a cast that could not be written at once.
@@ -62,7 +63,7 @@ pub(crate) enum CallState {
     /// The call has a slot, and the peer may have seen it.
     Begun { slot: u16 },
     /// The outcome waits for the caller. It holds this much of the peer's credit.
-    Answered { result: Result<ReplyBody, SystemError>, cost: u64 },
+    Answered { result: Result<ArrivedReply, SystemError>, cost: u64 },
 }
 
 /// A call of this node.

@@ -146,7 +146,7 @@ impl Put for Vec<u8> {
 }
 
 /// Room for the prefix of a frame, and the longest header without its variable parts: kind, id, flags, five varints and
-/// a trace context take 82 bytes.
+/// a trace context take 82 bytes, and two more if the message is compressed.
 const HEAD_LENGTH: usize = 96;
 
 /// The short fields at the front of a frame. They are written on the stack first, because growing a shared buffer field

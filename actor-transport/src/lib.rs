@@ -25,6 +25,9 @@ pub use actor_session::{
     self as protocol, SessionStats,
     limits::{Limits, LimitsError},
 };
+#[cfg(feature = "compression")]
+#[doc(inline)]
+pub use actor_wire::compression::Compression;
 
 #[cfg(not(target_family = "wasm"))]
 pub use self::builder::test_context::TestContext;

@@ -44,6 +44,8 @@ mod trace_parent;
 mod codec;
 #[doc(hidden)]
 pub mod compat;
+#[doc(hidden)]
+pub mod compression;
 mod invocation;
 mod method_info;
 mod rare_fields;

@@ -37,6 +37,17 @@ pub fn copy(bytes: &[u8]) -> Bytes {
     message(buffer)
 }
 
+/// Returns an empty buffer with room for a message of this length. [`filled`] makes the message of it.
+pub(crate) fn with_capacity(length: usize) -> Vec<u8> {
+    let spare = if length < LENGTH_MIN { None } else { SPARE.take(length) };
+    spare.unwrap_or_else(|| Vec::with_capacity(length))
+}
+
+/// Returns the message in a buffer from [`with_capacity`].
+pub(crate) fn filled(buffer: Vec<u8>) -> Bytes {
+    if buffer.len() < LENGTH_MIN { buffer.into() } else { message(buffer) }
+}
+
 /// Returns the complete message in this buffer.
 #[must_use]
 pub fn message(buffer: Vec<u8>) -> Bytes {

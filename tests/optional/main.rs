@@ -20,6 +20,7 @@ mod tab;
 
 mod all_transports;
 mod client_simulation;
+mod compression;
 mod contract_protobuf;
 mod end_simulation;
 mod ending_entities;

@@ -1,10 +1,11 @@
 //! How frames are written and read.
 
-use actor_wire::{ExitReason, NodeId, Postcard, Terminated};
+use actor_wire::{ExitReason, NodeId, Postcard, Terminated, compression::Compression};
 
 use super::{
-    ADDRESS_LENGTH_MAX, ADDRESSES_MAX, CHAIN_LENGTH_MAX, CallId, ChunkOf, ERROR_LENGTH_MAX, Frame, FrameError,
-    GOODBYE_TEXT_LENGTH_MAX, METHOD_NAME_LENGTH_MAX, Pause, Request, SCHEMA_LENGTH_MAX, SIGNATURE_LENGTH_MAX,
+    ADDRESS_LENGTH_MAX, ADDRESSES_MAX, CHAIN_LENGTH_MAX, CallId, ChunkOf, CompressedFrame, ERROR_LENGTH_MAX, Frame,
+    FrameError, GOODBYE_TEXT_LENGTH_MAX, METHOD_NAME_LENGTH_MAX, Pause, Request, SCHEMA_LENGTH_MAX,
+    SIGNATURE_LENGTH_MAX,
 };
 use crate::wire::{Malformed, Put, Reader};
 
@@ -34,6 +35,7 @@ pub(crate) const ITEMS_END: u8 = 23;
 const ITEMS_CREDIT: u8 = 24;
 const ITEMS_CLOSE: u8 = 25;
 const PAUSE: u8 = 26;
+pub(crate) const COMPRESSED: u8 = 27;
 
 const FLAG_CHUNKED: u8 = 1;
 /// Only of ITEMS.
@@ -387,6 +389,28 @@ impl Pause {
         out.put_u8(PAUSE);
         out.put_varint(self.instance);
         out.put_u8(self.is_paused.into());
+    }
+}
+
+impl<'a> CompressedFrame<'a> {
+    /// Parses the body of a frame.
+    ///
+    /// # Errors
+    /// Unless it is a valid frame of this kind, with an algorithm that this program has.
+    #[inline(never)]
+    pub fn parse(body: &'a [u8]) -> Result<Self, FrameError> {
+        let no_algorithm = FrameError::Malformed { kind: COMPRESSED, field: "algorithm" };
+        let [COMPRESSED, code, wrapped @ ..] = body else { return Err(no_algorithm) };
+        let algorithm = Compression::from_code(*code).ok_or(no_algorithm)?;
+        if !matches!(wrapped.first().copied(), Some(CALL | CAST | REPLY | THROW | ITEMS)) {
+            return Err(FrameError::Malformed { kind: COMPRESSED, field: "wrapped frame" });
+        }
+        Ok(Self { algorithm, frame: Frame::parse(wrapped)? })
+    }
+
+    /// Writes what precedes the wrapped frame.
+    pub(crate) fn put_prefix(algorithm: Compression, out: &mut impl Put) {
+        out.put(&[COMPRESSED, algorithm.code()]);
     }
 }
 

@@ -12,6 +12,7 @@ use crate::{
     lanes::{LaneKey, MessageKind},
     limits::Limits,
     passing::Candidate,
+    payload::Payload,
 };
 
 /// Number of extra slots that may wait for the peer even when memory is used up.
@@ -73,6 +74,7 @@ impl Session {
         // The common case: a short reply that has credit, and nothing to stay behind, goes straight to the output.
         if self.answers.is_empty()
             && !self.lanes.contains(LaneKey::From(instance))
+            && body.compressed().is_none()
             && let Some(payload) = body.as_slice()
             && payload.len() <= self.agreed.chunk_length_max as usize
             && self.replies_out.take(self.replies_out.cost(length))
@@ -200,7 +202,8 @@ impl Session {
     fn begin_answer(&mut self, answer: WaitingMessage) {
         let WaitingMessage { instance, what, body, .. } = answer;
         let lane = LaneKey::From(instance);
-        if what.is_cut(body.len() as u64, self.agreed.chunk_length_max) || self.lanes.contains(lane) {
+        let body = Payload::of(body, self.lacking);
+        if what.is_cut(body.length, self.agreed.chunk_length_max) || self.lanes.contains(lane) {
             return self.queue(lane, what, body);
         }
         self.needs_receipt |= matches!(what, MessageKind::Reply { .. });
@@ -216,7 +219,7 @@ impl Session {
             | MessageKind::Items { .. }
             | MessageKind::ItemsEnd { .. } => return,
         };
-        output.frame_of_pieces(&frame, &body.into_segments());
+        output.frame_of_pieces(&frame, body.compression, &body.pieces);
         self.inbound.release(id, output.epoch());
     }
 }

@@ -22,6 +22,7 @@ use crate::{
     hello::feature,
     lanes::LaneKey,
     methods::{MethodKey, RemoteMethod},
+    payload::ArrivedReply,
     request::{CallState, Pending},
     shares::Claim,
 };
@@ -157,6 +158,13 @@ impl Session {
     /// After `Ready` the key is no longer valid. `Pending` stores the waker and replaces an earlier one.
     #[inline]
     pub fn poll_reply(&mut self, key: CallKey, waker: &Waker) -> Poll<Result<ReplyBody, SystemError>> {
+        self.poll_arrived_reply(key, waker).map(|reply| reply?.into_plain())
+    }
+
+    /// Acts like [`poll_reply`](Self::poll_reply), but leaves it to the caller to decompress the reply.
+    #[inline]
+    #[doc(hidden)]
+    pub fn poll_arrived_reply(&mut self, key: CallKey, waker: &Waker) -> Poll<Result<ArrivedReply, SystemError>> {
         let Some(entry) = self.calls.get_mut(key) else { return Poll::Ready(Err(SystemError::Cancelled)) };
         if !matches!(entry.state, CallState::Answered { .. }) {
             store_waker(&mut entry.waker, waker);
@@ -178,7 +186,7 @@ impl Session {
     pub fn poll_cast(&mut self, key: CastKey, waker: &Waker) -> Poll<Result<(), SystemError>> {
         match key.0 {
             None => Poll::Ready(Ok(())),
-            Some(key) => self.poll_reply(key, waker).map_ok(|_| ()),
+            Some(key) => self.poll_arrived_reply(key, waker).map_ok(|_| ()),
         }
     }
 
@@ -236,6 +244,13 @@ impl Session {
     #[doc(hidden)]
     pub fn may_send_names(&self) -> bool {
         self.lacking & feature::NAMED == 0
+    }
+
+    /// Returns `false` if the peer is known not to read compressed messages.
+    #[inline]
+    #[doc(hidden)]
+    pub fn may_compress(&self) -> bool {
+        self.lacking & feature::LZ4 == 0
     }
 
     /// Returns the encodings that the peer reads, as far as is known.
@@ -347,6 +362,9 @@ impl Session {
     fn writable_at_once<'a>(&self, instance: u64, body: &'a EncodeBuffer) -> Option<&'a [u8]> {
         let can_begin = self.is_attached() && self.waiting.is_empty() && self.failed.is_none();
         if !can_begin || self.lanes.contains(LaneKey::To(instance)) || self.paused.contains(instance) {
+            return None;
+        }
+        if body.compressed().is_some() {
             return None;
         }
         body.as_slice().filter(|payload| payload.len() <= self.agreed.chunk_length_max as usize)

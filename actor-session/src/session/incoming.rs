@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_wire::{FOR_EVER, Instant, SystemError, later};
+use actor_wire::{FOR_EVER, Instant, SystemError, compression::Compression, later};
 use bytes::Bytes;
 
 use super::{METHODS_LENGTH_MAX, STREAMS_BYTES_MAX, Session, keep_earlier};
@@ -18,6 +18,7 @@ use crate::{
     inbound::InboundState,
     lanes::LaneKey,
     methods::RemoteMethod,
+    payload::{ArrivedReply, ReplyHead, plain_length},
     reply_bytes::ReplyBytes,
 };
 
@@ -42,17 +43,19 @@ impl Session {
         on: ByteStreamId,
         id: CallId,
         request: &Request<'_>,
+        compression: Option<Compression>,
         batch: &Bytes,
     ) -> Result<(), CloseReason> {
         // `total` is set only if the message comes in chunks. The payload is then its first chunk.
         let method = self.method(on, request.method)?;
-        let length = request.total.unwrap_or(request.payload.len() as u64);
+        let sent_length = request.total.unwrap_or(request.payload.len() as u64);
+        let length = plain_length(compression, sent_length, request.payload)?;
         let limit = self.agreed.message_length_max;
         self.note_part(request.total, request.payload);
         let slot = self.inbound.begin(id, self.wire.main.output.epoch())?;
         // Only this call fails. Its slot stays taken until its remaining chunks have arrived and were dropped.
         if length > limit {
-            slot.state = InboundState::Refused { left: length };
+            slot.state = InboundState::Refused { left: sent_length };
             slot.epoch = self.wire.main.output.epoch();
             self.refuse(id, &SystemError::MessageTooLarge { length, limit });
             return self.drop_chunk(id, request.payload);
@@ -66,13 +69,13 @@ impl Session {
             None => {
                 check_whole(request.payload, self.agreed.chunk_length_max)?;
                 slot.state = InboundState::Running;
-                let call = inbound_call(request, method, remaining, batch.slice_ref(request.payload));
+                let call = inbound_call(request, method, remaining, compression, batch.slice_ref(request.payload));
                 self.events.push_back(Event::Call(InboundKey(id), call));
             }
             Some(total) => {
                 let chunk = self.agreed.chunk_length_max;
                 let expires = later(now, remaining);
-                let head = (inbound_call(request, method, remaining, Bytes::new()), expires);
+                let head = (inbound_call(request, method, remaining, compression, Bytes::new()), expires);
                 let partial = Partial::begin(head, cost, now, (request.payload, total), chunk, &self.buffered)?;
                 slot.state = InboundState::Receiving(partial);
                 self.note_expiry(expires.min(later(now, self.limits.message_stall_max)));
@@ -88,10 +91,11 @@ impl Session {
         on: ByteStreamId,
         slot: u16,
         request: &Request<'_>,
+        compression: Option<Compression>,
         batch: &Bytes,
     ) -> Result<(), CloseReason> {
         let method = self.method(on, request.method)?;
-        let length = request.total.unwrap_or(request.payload.len() as u64);
+        let length = plain_length(compression, request.total.unwrap_or(request.payload.len() as u64), request.payload)?;
         self.check_length(length)?;
         self.note_part(request.total, request.payload);
         charge(&mut self.casts_in, 1, "casts")?;
@@ -104,14 +108,14 @@ impl Session {
         };
         let Some(total) = request.total else {
             check_whole(request.payload, self.agreed.chunk_length_max)?;
-            let call = inbound_call(request, method, remaining, batch.slice_ref(request.payload));
+            let call = inbound_call(request, method, remaining, compression, batch.slice_ref(request.payload));
             self.cast_arrived(call, cost);
             return Ok(());
         };
         if u32::from(slot) >= self.agreed.casts_in_flight_max {
             return Err(CloseReason::CreditExceeded { of: "casts" });
         }
-        let call = inbound_call(request, method, remaining, Bytes::new());
+        let call = inbound_call(request, method, remaining, compression, Bytes::new());
         let chunk = self.agreed.chunk_length_max;
         let partial = Partial::begin(call, cost, now, (request.payload, total), chunk, &self.buffered)?;
         self.note_expiry(later(now, self.limits.message_stall_max));
@@ -129,12 +133,12 @@ impl Session {
         &mut self,
         now: Instant,
         id: CallId,
-        thrown: bool,
+        head: ReplyHead,
         total: Option<u64>,
         payload: &[u8],
         replies: &mut ReplyBytes<'_>,
     ) -> Result<(), CloseReason> {
-        let length = total.unwrap_or(payload.len() as u64);
+        let length = plain_length(head.compression, total.unwrap_or(payload.len() as u64), payload)?;
         self.check_length(length)?;
         self.note_part(total, payload);
         let cost = charge(&mut self.replies_in, length, "bytes of replies")?;
@@ -153,7 +157,7 @@ impl Session {
                 match call {
                     Some(key) => {
                         self.unconfirmed.call_answered(key.generation);
-                        self.finish(key, Ok(reply_body(thrown, replies.take(payload))), cost);
+                        self.finish_with(key, arrived_reply(head, replies.take(payload)), cost);
                     }
                     // The call was cancelled, or its deadline has passed.
                     None => {
@@ -164,7 +168,7 @@ impl Session {
             }
             Some(total) => {
                 let chunk = self.agreed.chunk_length_max;
-                let mut partial = Partial::begin(thrown, cost, now, (payload, total), chunk, &self.buffered)?;
+                let mut partial = Partial::begin(head, cost, now, (payload, total), chunk, &self.buffered)?;
                 // No caller waits any more. The chunks are still counted, to find the end of the reply.
                 if flight.call.is_none() {
                     partial.assembly.discard();
@@ -292,11 +296,11 @@ impl Session {
         let flight = self.flights.known(id).filter(|flight| flight.reply.is_some());
         let Some(flight) = flight else { return self.anomaly("a chunk of an unknown reply") };
         let call = flight.call;
-        if let Some(Partial { head: thrown, cost, assembly }) = Partial::complete(&mut flight.reply, now, payload)? {
+        if let Some(Partial { head, cost, assembly }) = Partial::complete(&mut flight.reply, now, payload)? {
             self.is_partial = false;
             self.release_flight(id.slot);
             match (assembly.finish(), call) {
-                (Some(body), Some(key)) => self.finish(key, Ok(reply_body(thrown, body)), cost),
+                (Some(body), Some(key)) => self.finish_with(key, arrived_reply(head, body), cost),
                 _ => self.replies_in.consume(cost),
             }
         }
@@ -464,13 +468,21 @@ pub(super) fn check_whole(payload: &[u8], chunk: u32) -> Result<(), CloseReason>
 }
 
 #[inline(always)]
-fn inbound_call(request: &Request<'_>, method: Arc<RemoteMethod>, remaining: Duration, body: Bytes) -> InboundCall {
+fn inbound_call(
+    request: &Request<'_>,
+    method: Arc<RemoteMethod>,
+    remaining: Duration,
+    compression: Option<Compression>,
+    body: Bytes,
+) -> InboundCall {
     let &Request { instance, trace, chain, .. } = request;
     let has_ancestry = trace.is_some() || !chain.is_empty();
     let ancestry = if has_ancestry { Some(Box::new(Ancestry { trace, chain: chain.into() })) } else { None };
-    InboundCall { instance, method, remaining, ancestry, body }
+    InboundCall { instance, method, remaining, ancestry, body, compression }
 }
 
-fn reply_body(thrown: bool, body: Bytes) -> ReplyBody {
-    if thrown { ReplyBody::Thrown(body) } else { ReplyBody::Value(body) }
+#[inline(always)]
+fn arrived_reply(ReplyHead { thrown, compression }: ReplyHead, body: Bytes) -> ArrivedReply {
+    let body = if thrown { ReplyBody::Thrown(body) } else { ReplyBody::Value(body) };
+    ArrivedReply { body, compression }
 }

@@ -14,6 +14,7 @@ use crate::{
     items::{GROWTH_MAX, InboundItems, IncomingStream, ItemsHead, ItemsRoom, OutgoingItems, OutgoingStream, cost},
     lanes::{LaneKey, MessageKind},
     message_buffer,
+    payload::{Payload, plain_length},
 };
 
 /// Number of expired streams that a session remembers, in case that a late message refers to one.
@@ -56,8 +57,8 @@ impl Session {
             return Poll::Pending;
         }
         let is_announced = std::mem::replace(&mut sending.is_announced, true);
-        let length = items.body.len() as u64;
-        let cost = cost(length, &self.agreed);
+        let length = Payload::length_of(&items.body, self.lacking);
+        let cost = cost(items.body.len() as u64, &self.agreed);
         if items.count > 0 {
             sending.awaits_queued = sending.queued > 0 && self.streams.queued.is_crowded();
             let has_credit = sending.count.has(items.count.into()) && sending.bytes.has(cost);
@@ -74,7 +75,7 @@ impl Session {
         // A stream that has neither items nor an end at its first poll is announced by an empty batch.
         if items.count > 0 || (!is_announced && items.end.is_none()) {
             let count = std::mem::take(&mut items.count);
-            let body = std::mem::take(&mut items.body);
+            let body = Payload::of(std::mem::take(&mut items.body), self.lacking);
             self.queue(LaneKey::Items(stream), MessageKind::Items { stream, count, needs_credit }, body);
         }
         if let Some(end) = items.end.take() {
@@ -93,7 +94,7 @@ impl Session {
         if let Err(error) = end {
             body.put_slice(&errors::encode(&error));
         }
-        self.queue(LaneKey::Items(stream), MessageKind::ItemsEnd { stream }, body);
+        self.queue(LaneKey::Items(stream), MessageKind::ItemsEnd { stream }, Payload::of(body, self.lacking));
     }
 
     /// Ends a stream to the peer whose call has ended, unless it has a reader there.
@@ -222,9 +223,9 @@ impl Session {
         head: ItemsHead,
         payload: &[u8],
     ) -> Result<(), CloseReason> {
-        let ItemsHead { count, total, .. } = head;
+        let ItemsHead { count, total, compression, .. } = head;
         let chunk = self.agreed.chunk_length_max;
-        let length = total.unwrap_or(payload.len() as u64);
+        let length = plain_length(compression, total.unwrap_or(payload.len() as u64), payload)?;
         // The last of several short items may be as long as a message.
         let limit = self.agreed.message_length_max.saturating_add(chunk.into());
         if length > limit {
@@ -271,9 +272,7 @@ impl Session {
         if receiving.is_open() {
             // Copied, because a reader may take the items late, and must not keep the whole read buffer alive.
             let body = message_buffer::copy(payload);
-            let _counted = self.buffered.count(length);
-            let needs_credit = head.needs_credit;
-            receiving.batches.push_back((InboundItems { count, body, needs_credit, _counted }, cost));
+            receiving.batches.push_back((InboundItems::new(head, body, self.buffered.count(length)), cost));
             self.wakers.extend(receiving.waker.take());
         }
         Ok(())
@@ -293,9 +292,8 @@ impl Session {
         self.is_partial = false;
         receiving.latest = now;
         if let Some(body) = assembly.finish() {
-            let ItemsHead { count, needs_credit, .. } = head;
-            let _counted = self.buffered.count(body.len() as u64);
-            receiving.batches.push_back((InboundItems { count, body, needs_credit, _counted }, cost));
+            let length = plain_length(head.compression, body.len() as u64, &body)?;
+            receiving.batches.push_back((InboundItems::new(head, body, self.buffered.count(length)), cost));
             self.wakers.extend(receiving.waker.take());
         }
         Ok(())

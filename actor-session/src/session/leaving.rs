@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use actor_wire::{ActorId, DeadLetter, EncodeBuffer, NetworkError, NodeId, compat::RECEIPT_INSTANCE};
+use actor_wire::{ActorId, DeadLetter, NetworkError, NodeId, compat::RECEIPT_INSTANCE};
 
 use super::{Session, closing::errors_of};
 use crate::{
@@ -14,6 +14,7 @@ use crate::{
     hello::feature,
     lanes::{LaneKey, MessageKind},
     methods::MethodKey,
+    payload::Payload,
 };
 
 /// How far this node has come in leaving.
@@ -86,7 +87,7 @@ impl Session {
         // The peer may pass the stream on, and would then wait for its end in a shutdown.
         if !was_known && sending.is_announced && !sending.is_over() && self.lacking & feature::ENDLESS == 0 {
             let no_items = MessageKind::Items { stream, count: 0, needs_credit: false };
-            self.queue(LaneKey::Items(stream), no_items, EncodeBuffer::new());
+            self.queue(LaneKey::Items(stream), no_items, Payload::default());
         }
     }
 

@@ -1,6 +1,6 @@
 //! Receiving frames.
 
-use actor_wire::{Instant, compat::RECEIPT_INSTANCE};
+use actor_wire::{Instant, compat::RECEIPT_INSTANCE, compression};
 use bytes::{Bytes, BytesMut};
 
 use super::Session;
@@ -8,11 +8,12 @@ use crate::{
     byte_stream::ByteStreamId,
     close::CloseReason,
     event::Event,
-    frame::{Frame, FrameError, Pause},
+    frame::{COMPRESSED, CompressedFrame, Frame, FrameError, Pause},
     input::prefix_length,
     items::ItemsHead,
     keepalive::Keepalive,
     methods::MethodKey,
+    payload::ReplyHead,
     reply_bytes::ReplyBytes,
     restart::{self, IncompleteFrame},
     watches::Verdict,
@@ -140,10 +141,10 @@ impl Session {
         while let Some(body) = self.framing.next(&mut rest, &hasher)? {
             self.is_partial = false;
             if let Some((id, request)) = Frame::parse_call(body) {
-                self.receive_call(now, bulk, id, &request, batch)?;
+                self.receive_call(now, bulk, id, &request, None, batch)?;
             } else if let Some((id, payload)) = Frame::parse_result(body) {
-                let thrown = false;
-                self.receive_reply(now, id, thrown, None, payload, &mut replies)?;
+                let head = ReplyHead { thrown: false, compression: None };
+                self.receive_reply(now, id, head, None, payload, &mut replies)?;
             } else {
                 self.receive_frame(now, bulk, body, batch, &mut replies)?;
             }
@@ -177,14 +178,24 @@ impl Session {
         {
             return self.receive_pause(pause?);
         }
-        match Frame::parse(body)? {
-            Frame::Call { id, request } => self.receive_call(now, on, id, &request, batch),
-            Frame::Reply { id, thrown, total, payload } => self.receive_reply(now, id, thrown, total, payload, replies),
-            Frame::Cast { slot, request } => self.receive_cast(now, on, slot, &request, batch),
+        let (frame, compression) = match Frame::parse(body) {
+            Ok(frame) => (frame, None),
+            Err(FrameError::UnknownKind(COMPRESSED)) if compression::IS_AVAILABLE && self.may_compress() => {
+                let CompressedFrame { algorithm, frame } = CompressedFrame::parse(body)?;
+                (frame, Some(algorithm))
+            }
+            Err(error) => return Err(error.into()),
+        };
+        match frame {
+            Frame::Call { id, request } => self.receive_call(now, on, id, &request, compression, batch),
+            Frame::Reply { id, thrown, total, payload } => {
+                self.receive_reply(now, id, ReplyHead { thrown, compression }, total, payload, replies)
+            }
+            Frame::Cast { slot, request } => self.receive_cast(now, on, slot, &request, compression, batch),
             Frame::Error { id, error } => self.receive_error(id, error),
             Frame::Chunk { of, payload } => self.receive_chunk(now, on, of, payload),
             Frame::Items { stream, count, needs_credit, total, payload } => {
-                self.receive_items(now, stream, ItemsHead { count, needs_credit, total }, payload)
+                self.receive_items(now, stream, ItemsHead { count, needs_credit, total, compression }, payload)
             }
             Frame::Cancel { id } => self.receive_cancel(id),
             Frame::Credit { requests, replies, casts } => self.receive_credit(requests, replies, casts),

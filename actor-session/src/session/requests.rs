@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use actor_wire::{EncodeBuffer, Instant, SystemError};
+use actor_wire::{Instant, SystemError};
 use bytes::Bytes;
 
 use super::{Session, calls::remaining_ms, pausing::Resumed};
@@ -15,6 +15,7 @@ use crate::{
     lanes::{LaneKey, Message, MessageKind},
     methods::{Index, MethodKey},
     passing::Candidate,
+    payload::{ArrivedReply, Payload},
     reply_bytes::COPIED_MAX,
     request::{CallState, Pending, Queued},
     shares::Claim,
@@ -106,10 +107,10 @@ impl Session {
         let length = pending.length();
         self.waiting_bytes = self.waiting_bytes.saturating_sub(length);
         let claim = pending.claim(&self.requests_out);
-        let body = std::mem::take(&mut pending.body);
+        let body = Payload::of(std::mem::take(&mut pending.body), self.lacking);
         self.needs_receipt |= pending.is_delivery();
         let lane = LaneKey::To(pending.behind);
-        let whole = body.len() <= self.agreed.chunk_length_max as usize && !self.lanes.contains(lane);
+        let whole = body.length <= u64::from(self.agreed.chunk_length_max) && !self.lanes.contains(lane);
         let id = if pending.is_cast {
             // The sender of a cast only waits for it to begin. An empty reply reports that.
             self.finish(key, Ok(ReplyBody::Value(Bytes::new())), 0);
@@ -130,22 +131,23 @@ impl Session {
     }
 
     /// Appends a message to a lane: a queue whose messages are sent in order, in chunks if they are long.
-    pub(super) fn queue(&mut self, lane: LaneKey, what: MessageKind, body: EncodeBuffer) {
+    pub(super) fn queue(&mut self, lane: LaneKey, what: MessageKind, body: Payload) {
         self.needs_receipt |= !matches!(what, MessageKind::Call { .. });
-        let total = body.len() as u64;
-        let payload = VecDeque::from(body.into_segments());
-        self.lanes.push(lane, Message { what, payload, total, begun: false, _counted: self.unsent.count(total) });
+        let Payload { compression, pieces, length: total } = body;
+        let payload = VecDeque::from(pieces);
+        let _counted = self.unsent.count(total);
+        self.lanes.push(lane, Message { what, payload, total, compression, begun: false, _counted });
     }
 
     /// Writes a request as one frame on the first stream. `id` is `None` for a cast.
-    fn write_whole(&mut self, now: Instant, id: Option<CallId>, pending: &Pending, body: EncodeBuffer) {
+    fn write_whole(&mut self, now: Instant, id: Option<CallId>, pending: &Pending, body: Payload) {
         let method = self.method_index(None, &pending.method.key());
         let request = pending.request(now, method, None);
         let frame = match id {
             Some(id) => Frame::Call { id, request },
             None => Frame::Cast { slot: 0, request },
         };
-        self.wire.main.output.frame_of_pieces(&frame, &body.into_segments());
+        self.wire.main.output.frame_of_pieces(&frame, body.compression, &body.pieces);
         if id.is_none() {
             self.cast_sent(pending.instance, &pending.method.key());
         }
@@ -214,13 +216,25 @@ impl Session {
         };
         let (ReplyBody::Value(body) | ReplyBody::Thrown(body)) = &reply;
         let recipient = if body.len() <= COPIED_MAX { self.calls.remove_recipient(key) } else { None };
-        let Some(to) = recipient else { return self.hold(key, Ok(reply), cost) };
+        let Some(to) = recipient else {
+            return self.hold(key, Ok(ArrivedReply { body: reply, compression: None }), cost);
+        };
         self.replies_in.consume(cost);
         self.deliveries.push(Delivery { to, reply: Some(reply) });
     }
 
+    /// Ends a call with its reply. A compressed one is held if its plain form would be, and its caller decompresses it.
+    #[inline(always)]
+    pub(super) fn finish_with(&mut self, key: CallKey, reply: ArrivedReply, cost: u64) {
+        if reply.decompressed_length().is_some_and(|length| length > COPIED_MAX as u64) {
+            self.hold(key, Ok(reply), cost);
+        } else {
+            self.finish(key, reply.into_plain(), cost);
+        }
+    }
+
     /// Keeps an outcome until its caller takes it, and notifies the caller.
-    fn hold(&mut self, key: CallKey, result: Result<ReplyBody, SystemError>, cost: u64) {
+    fn hold(&mut self, key: CallKey, result: Result<ArrivedReply, SystemError>, cost: u64) {
         let Some(entry) = self.calls.get_mut(key) else { return self.replies_in.consume(cost) };
         entry.state = CallState::Answered { result, cost };
         self.answered = self.answered.saturating_add(1);

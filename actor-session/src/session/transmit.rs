@@ -396,7 +396,8 @@ impl Session {
                 return self.wire.get_mut(on).output.unbounded_frame(&frame);
             }
         };
-        self.wire.get_mut(on).output.open(&frame, pieces);
+        let compression = if message.begun { None } else { message.compression };
+        self.wire.get_mut(on).output.open(&frame, compression, pieces);
         // After the message's last frame, release what it has held.
         if !is_done {
             return;

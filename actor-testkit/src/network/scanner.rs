@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use actor_transport::protocol::Frame;
+use actor_transport::protocol::{CompressedFrame, Frame, Request};
+use actor_wire::compression::plain_length;
 
 /// The first bytes of a greeting (`docs/protocol.md`, section 3).
 const MAGIC: &[u8] = b"\xDACT1";
@@ -57,18 +58,25 @@ impl Scanner {
                 self.greetings_end = self.position;
                 continue;
             }
-            match Frame::parse(unit.get(FRAME_HEADER..).unwrap_or_default()) {
+            let body = unit.get(FRAME_HEADER..).unwrap_or_default();
+            let compressed = CompressedFrame::parse(body);
+            let is_compressed = compressed.is_ok();
+            let length = |request: &Request<'_>| {
+                let sent_length = request.total.unwrap_or(request.payload.len() as u64);
+                if is_compressed { plain_length(request.payload).unwrap_or(sent_length) } else { sent_length }
+            };
+            match compressed.map(|compressed| compressed.frame).or_else(|_| Frame::parse(body)) {
                 Ok(Frame::Reply { .. } | Frame::Error { .. }) => seen.push(Seen::Answer { begin }),
                 Ok(Frame::DefineMethod { index, name, .. }) => {
                     self.methods.insert(index, name.to_owned());
                 }
                 Ok(Frame::Call { request, .. }) => {
                     let is_cast = false;
-                    seen.push(self.call(begin, &request, is_cast));
+                    seen.push(self.call(begin, &request, is_cast, length(&request)));
                 }
                 Ok(Frame::Cast { request, .. }) => {
                     let is_cast = true;
-                    seen.push(self.call(begin, &request, is_cast));
+                    seen.push(self.call(begin, &request, is_cast, length(&request)));
                 }
                 _ => {}
             }
@@ -82,14 +90,14 @@ impl Scanner {
         self.greetings_end
     }
 
-    fn call(&self, begin: u64, request: &actor_transport::protocol::Request<'_>, is_cast: bool) -> Seen {
+    fn call(&self, begin: u64, request: &Request<'_>, is_cast: bool, length: u64) -> Seen {
         Seen::Call {
             begin,
             end: self.position,
             instance: request.instance,
             method: self.methods.get(&request.method).cloned().unwrap_or_default(),
             is_cast,
-            length: request.total.unwrap_or(request.payload.len() as u64),
+            length,
         }
     }
 }
@@ -104,7 +112,7 @@ fn length_of(input: &[u8]) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use actor_transport::protocol::{CallId, Request};
+    use actor_transport::protocol::CallId;
 
     use super::*;
 

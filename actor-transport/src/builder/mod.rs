@@ -350,6 +350,25 @@ impl NodeBuilder {
         self
     }
 
+    /// Compresses the calls, replies and stream items that this node sends, if they have at least 1 KiB and shrink.
+    ///
+    /// This saves time on slow networks. It is off by default, because the length of a compressed message can reveal a secret in it
+    /// to an attacker who controls another part of that message. Credentials and metadata are never compressed.
+    ///
+    /// Needs the feature `compression`. A peer that was built with that feature reads compressed messages, even if it does not
+    /// compress its own. All other peers get plain messages. [`Limits`] apply to the plain length.
+    ///
+    /// ```
+    /// # use actor_transport::{Compression, Node};
+    /// let builder = Node::builder().compression(Compression::Lz4);
+    /// ```
+    #[cfg(feature = "compression")]
+    #[must_use]
+    pub fn compression(mut self, algorithm: crate::Compression) -> Self {
+        self.node.compression = Some(algorithm);
+        self
+    }
+
     /// Sets a hook that decides what each peer may do.
     ///
     /// The usual way to write rules of your own is [`admit`](Self::admit), which also sees a call's credential. Use

@@ -15,7 +15,7 @@ use actor_core::{
     __intercept::Interceptors, ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, LogLimit, NodeId,
     OnceNumbers, Permit, Settings, Statistics, SystemError, catch_panic,
 };
-use actor_wire::OnDrop;
+use actor_wire::{OnDrop, compression::Compression};
 use tokio::sync::{Notify, oneshot};
 
 use super::{
@@ -44,6 +44,7 @@ pub(crate) struct NodeOptions {
     pub(crate) limits: Limits,
     pub(crate) settings: Settings,
     pub(crate) errors: ErrorPolicy,
+    pub(crate) compression: Option<Compression>,
     pub(crate) authorize: Option<Authorize>,
     pub(crate) admit: Option<Admit>,
     pub(crate) interceptors: Option<Interceptors>,
@@ -59,8 +60,18 @@ impl Inner {
         runtimes: Runtimes,
         extensions: Extensions,
     ) -> Arc<Self> {
-        let NodeOptions { name, limits, settings, errors, authorize, admit, interceptors, on_dead_letter, connector } =
-            options;
+        let NodeOptions {
+            name,
+            limits,
+            settings,
+            errors,
+            compression,
+            authorize,
+            admit,
+            interceptors,
+            on_dead_letter,
+            connector,
+        } = options;
         let kept = Arc::<KeptActors>::default();
         Arc::new(Self {
             inbound: Memory::new(limits.inbound_bytes_per_node_max),
@@ -73,6 +84,7 @@ impl Inner {
             limits,
             settings,
             errors,
+            compression,
             authorize,
             admit,
             intercepting: Intercepting::new(interceptors),

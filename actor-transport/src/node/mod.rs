@@ -37,7 +37,7 @@ use std::{
 };
 
 use actor_core::{CallScope, DeadLetter, DecodeContext, LogLimit, NodeId, OnceNumbers, Settings, Statistics};
-use actor_wire::runtime::AbortHandle;
+use actor_wire::{compression::Compression, runtime::AbortHandle};
 use tokio::sync::Notify;
 
 use self::{
@@ -133,6 +133,8 @@ pub(crate) struct Inner {
     pub(crate) limits: Limits,
     pub(crate) settings: Settings,
     pub(crate) errors: ErrorPolicy,
+    /// The algorithm for the messages that this node sends.
+    pub(crate) compression: Option<Compression>,
     authorize: Option<Authorize>,
     admit: Option<calls::admission::Admit>,
     pub(crate) intercepting: Intercepting,

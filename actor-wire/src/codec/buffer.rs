@@ -1,11 +1,14 @@
 //! The buffer that encoders write to.
 
-use std::{cell::RefCell, io, num::NonZeroUsize};
+use std::{cell::RefCell, io, num::NonZeroUsize, ops::Range};
 
 use bytes::Bytes;
 
 use super::substitute::{Reads, Substitutes};
-use crate::message_buffer;
+use crate::{
+    compression::{Compressed, Compression},
+    message_buffer,
+};
 
 /// Shorter byte strings are copied: chaining one costs a reference count and an entry in the vector of a system call.
 const CHAIN_FROM: usize = 2048;
@@ -105,6 +108,23 @@ impl EncodeBuffer {
             Substitutes::apply(self, reads, Some(start));
             self.reads = reads;
         }
+    }
+
+    /// Adds a form of the message in which each of these `parts` is compressed by itself, if that is shorter. The message
+    /// has to be complete.
+    #[doc(hidden)]
+    pub fn compress(&mut self, algorithm: Compression, parts: &[Range<usize>]) {
+        if let Some(compressed) = Compressed::of(algorithm, self.pieces(), parts) {
+            self.substitutes.set_compressed(compressed);
+        }
+    }
+
+    /// Returns the form that [`compress`](Self::compress) has added.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub fn compressed(&self) -> Option<&Compressed> {
+        self.substitutes.compressed()
     }
 
     /// Returns the message in a form that can be sent several times.
@@ -317,6 +337,18 @@ impl EncodeBuffer {
     #[inline]
     pub fn as_slice(&self) -> Option<&[u8]> {
         self.chained.is_empty().then_some(&self.bytes)
+    }
+
+    /// Returns the pieces of the message, in order. Some may be empty.
+    fn pieces(&self) -> impl Iterator<Item = &[u8]> {
+        let mut start = 0;
+        let up_to_last_chained = self.chained.iter().flat_map(move |(before, long_string)| {
+            let copied = &self.bytes[start..*before];
+            start = *before;
+            [copied, &long_string[..]]
+        });
+        let last_start = self.chained.last().map_or(0, |(before, _)| *before);
+        up_to_last_chained.chain([self.since(last_start)])
     }
 
     /// Returns the message in one piece. Copies only if it is short, or consists of several pieces.

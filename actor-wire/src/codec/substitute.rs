@@ -3,7 +3,7 @@
 //! Arguments are encoded before there is a connection, so it is not known yet what their reader knows.
 //!
 //! So an `EncodeBuffer` keeps substitutes for earlier releases, and the session chooses among them. If the message is
-//! too long, the session has its values packed (`named/packed.rs`).
+//! too long, the session has its values packed (`named/packed.rs`). The compressed form of the whole message is a substitute, too.
 
 use std::{
     ops::Range,
@@ -16,6 +16,7 @@ use std::{
 use bytes::Bytes;
 
 use super::{EncodeBuffer, named::pack};
+use crate::compression::{self, Compressed};
 
 /// A shorter value with names is not worth packing.
 const PACKED_FROM: usize = 1024;
@@ -34,11 +35,17 @@ pub enum Reads {
     All,
 }
 
-/// The values of a message that have other encodings, each with its place. Few messages have any, so this is one word.
+/// The other encodings of a message. Few messages have any, so this is one word.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Substitutes(Option<Arc<Vec<Substitute>>>);
+pub(super) struct Substitutes(Option<Arc<Forms>>);
 
-type Substitute = (Range<usize>, Encodings);
+#[derive(Debug, Clone, Default)]
+struct Forms {
+    /// The values that have other encodings, each with its place.
+    values: Vec<(Range<usize>, Encodings)>,
+    /// The whole message. Rewriting it drops this form.
+    compressed: Option<Compressed>,
+}
 
 /// The encodings of one value that needs names.
 #[derive(Debug, Clone)]
@@ -74,7 +81,7 @@ impl Encodings {
         }
         if is_long || self.compact.is_some() {
             let range = start..out.len();
-            Arc::make_mut(out.substitutes.0.get_or_insert_default()).push((range, self));
+            Arc::make_mut(out.substitutes.0.get_or_insert_default()).values.push((range, self));
         }
     }
 }
@@ -85,10 +92,19 @@ impl Substitutes {
         self.0.is_none()
     }
 
+    #[inline]
+    pub(super) fn compressed(&self) -> Option<&Compressed> {
+        if compression::IS_AVAILABLE { self.0.as_ref()?.compressed.as_ref() } else { None }
+    }
+
+    pub(super) fn set_compressed(&mut self, compressed: Compressed) {
+        Arc::make_mut(self.0.get_or_insert_default()).compressed = Some(compressed);
+    }
+
     /// Forgets the values that do not end within this length.
     pub(super) fn truncate(&mut self, length: usize) {
         if let Some(all) = &mut self.0 {
-            Arc::make_mut(all).retain(|(range, _)| range.end <= length);
+            Arc::make_mut(all).values.retain(|(range, _)| range.end <= length);
         }
     }
 
@@ -99,7 +115,7 @@ impl Substitutes {
         let all = message.substitutes.0.take().map(Arc::unwrap_or_clone).unwrap_or_default();
         let before = std::mem::take(message).into_bytes();
         let mut copied = 0;
-        for (range, encodings) in all {
+        for (range, encodings) in all.values {
             message.put_bytes(before.slice(copied..range.start));
             let is_too_long = shortest_from.is_some_and(|start| range.start >= start);
             encodings.put(reads, is_too_long, message);

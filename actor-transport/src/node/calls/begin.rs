@@ -43,8 +43,9 @@ impl CalledMethod {
     #[inline(always)]
     pub(super) fn is_slow_to_decode(&self, link: &PeerLink, call: &ArrivedCall) -> bool {
         // Flat arguments are quick to decode, however long they are.
-        call.body.len() >= LONG_ARGUMENTS
+        call.arguments_length() >= LONG_ARGUMENTS
             && (call.header.is_json()
+                || call.compression.is_some()
                 || self.written.is_some()
                 || !self.types.has_flat_arguments(&link.context_of_arguments))
     }
@@ -54,7 +55,16 @@ impl CalledMethod {
 #[inline(always)]
 pub(crate) fn begin(link: &Arc<PeerLink>, callee: &CalledMethod, call: ArrivedCall) -> Option<CancelToken> {
     let CalledMethod { target, info, written, .. } = callee;
-    let ArrivedCall { instance, header, body, mut reply, inline, .. } = call;
+    let ArrivedCall { instance, header, mut body, compression, mut reply, inline, .. } = call;
+    if let Some(algorithm) = compression {
+        match link.decompress_arguments(algorithm, info.name(), &body) {
+            Ok(plain) => body = plain,
+            Err(error) => {
+                reply.fail(error);
+                return None;
+            }
+        }
+    }
     let is_json = header.is_json();
     let once_id = header.rare.as_ref().and_then(|rare| rare.once);
     // The result of a call that is to take effect once is stored before it is sent.

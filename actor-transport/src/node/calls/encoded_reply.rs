@@ -233,7 +233,7 @@ impl Stream for ReturnedItems {
         items.body.set_json(is_json);
         items.body.set_for_gateway(is_for_gateway);
         let room = ItemsRoom { count: 1, bytes: u64::MAX, item_bytes_max: u64::MAX };
-        let (polled, passed) = noting(|| ItemBatch::fill(&mut items, &mut **source, cx, room, now()));
+        let (polled, passed) = noting(|| ItemBatch::fill(&mut items, &mut **source, cx, room, now(), &mut None));
         let next = match polled {
             Ok(Poll::Pending) => return Poll::Pending,
             // The batch's time was over before its first item, because the thread was interrupted.

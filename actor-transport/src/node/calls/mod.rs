@@ -5,6 +5,7 @@ pub(crate) mod any_value;
 pub(crate) mod arguments;
 pub(crate) mod begin;
 pub(crate) mod callee_versions;
+mod compression;
 pub(crate) mod encoded;
 pub(crate) mod encoded_reply;
 pub(crate) mod error_policy;

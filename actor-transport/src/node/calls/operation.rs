@@ -27,6 +27,11 @@ pub(crate) const NODE_INSTANCE: u64 = 0;
 /// What the name of each operation begins with.
 pub(super) const OPERATION_PREFIX: &str = "distributed_actor::Node::";
 
+/// Returns `true` for a request to an operation, and `false` for one to a method or a constructor.
+pub(super) fn is_operation(instance: u64, method: &str) -> bool {
+    instance == NODE_INSTANCE && method.starts_with(OPERATION_PREFIX)
+}
+
 /// Something that the `authorize` hook allows or refuses.
 pub(crate) struct Permission {
     info: MethodInfo,

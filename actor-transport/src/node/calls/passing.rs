@@ -6,13 +6,14 @@
 use std::{
     cell::{Cell, RefCell},
     mem::{self, ManuallyDrop},
+    ops::Range,
     sync::{Arc, Mutex, OnceLock, atomic::AtomicBool},
     task::{Context, Poll},
     time::Duration,
 };
 
 use actor_core::{ActorId, DecodeContext, EncodeBuffer, NodeId, SystemError, catch_panic};
-use actor_wire::{Instant, conceal_addresses_if, now};
+use actor_wire::{Instant, compression, conceal_addresses_if, now};
 
 use super::encoded::EncodedItems;
 use crate::{
@@ -86,6 +87,8 @@ pub(crate) struct ItemBatch {
     began: Instant,
     /// The number of items at which `has_room` next checks the clock and the room. 0 forces that check.
     next_look: u32,
+    /// The places of the items that are long enough to be compressed, if that is wanted.
+    long_items: Option<Vec<Range<usize>>>,
 }
 
 impl ItemBatch {
@@ -96,13 +99,23 @@ impl ItemBatch {
         cx: &mut Context<'_>,
         room: ItemsRoom,
         began: Instant,
+        long_items: &mut Option<Vec<Range<usize>>>,
     ) -> Result<Poll<()>, Option<Box<str>>> {
         let length = items.body.len();
-        let mut batch = Self { items: mem::take(items), room, length, unchecked: 0, began, next_look: 0 };
+        let mut batch = Self {
+            items: mem::take(items),
+            room,
+            length,
+            unchecked: 0,
+            began,
+            next_look: 0,
+            long_items: long_items.take(),
+        };
         let filled = catch_panic(|| source.poll_encode(cx, &mut batch));
         // An item that has failed or panicked may be there in part.
         batch.items.body.truncate(batch.length);
         *items = batch.items;
+        *long_items = batch.long_items;
         filled
     }
 
@@ -130,6 +143,10 @@ impl ItemBatch {
         }
         let item_max = usize::try_from(self.room.item_bytes_max).unwrap_or(usize::MAX);
         self.unchecked = bytes_max.min(self.length.saturating_add(item_max));
+        if self.long_items.is_some() {
+            // Each long item then goes through `check`, and `add` has no more to do for the short ones.
+            self.unchecked = self.unchecked.min(self.length + compression::LENGTH_MIN);
+        }
         if let Some(average_length) = self.length.checked_div(*count as usize)
             && average_length < SHORT
         {
@@ -162,6 +179,11 @@ impl ItemBatch {
         }
         let length = (end - self.length) as u64;
         if encoded.is_ok() && length <= limit {
+            if let Some(long_items) = &mut self.long_items
+                && end - self.length >= compression::LENGTH_MIN
+            {
+                long_items.push(self.length..end);
+            }
             self.items.count += 1;
             self.length = end;
             self.next_look = 0;

@@ -79,7 +79,10 @@ impl Future for PendingReply {
                 self.link.session.reply_taken();
                 Ok(reply)
             }
-            CellContent::Ended => ready!(self.link.with(|session| session.poll_reply(key, cx.waker()))),
+            CellContent::Ended => {
+                let arrived = ready!(self.link.with(|session| session.poll_arrived_reply(key, cx.waker())));
+                arrived.and_then(|reply| self.link.decompress_reply(reply))
+            }
         };
         self.key = None;
         Poll::Ready(reply)
@@ -143,11 +146,12 @@ impl Drop for PendingCast {
     }
 }
 
-/// Prepares the peer for the references and streams among the arguments. Returns the encoded chain of calls.
+/// Prepares the peer for the references and streams among the arguments, and compresses those. Returns the encoded chain of calls.
 #[inline(always)]
 fn prepare(link: &PeerLink, request: &mut Request) -> Result<Vec<u8>, SystemError> {
-    let Request { header, arguments, .. } = request;
+    let Request { target, method, header, arguments, .. } = request;
     link.pass(arguments.references.take(), &mut arguments.body).map_err(|what| SystemError::Overloaded { what })?;
+    link.compress(target.instance(), method.name(), &mut arguments.body);
     Ok(if link.is_trusted() { header.encode_chain() } else { link.chain_for_guest(header) })
 }
 

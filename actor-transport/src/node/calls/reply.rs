@@ -230,6 +230,7 @@ impl NodeReply {
             }
             InboundKind::Cast(_) => return,
         };
+        self.link.compress(self.instance, &self.method.name, body);
         self.link.no_longer_running(key);
         let is_slow_to_drop = body.has_many_parts();
         let mut failure = None;

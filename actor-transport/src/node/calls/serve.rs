@@ -9,7 +9,7 @@ use super::{
     admission::{admit_call, admit_unknown},
     begin::{CallTarget, CalledMethod, begin},
     failures::{CallRecord, report_dropped},
-    operation::{NODE_INSTANCE, OPERATION_PREFIX},
+    operation::{NODE_INSTANCE, is_operation},
     reply::{InboundKind, NodeReply},
     reply_room,
     serving::{ArrivedCall, PeerRequests},
@@ -138,7 +138,7 @@ impl ReaderTurn<'_> {
     #[inline(always)]
     fn call(&mut self, kind: InboundKind, call: InboundCall, arrived: Instant, inline: bool) {
         let record = CallRecord::of_peer(self.inner, &call);
-        let InboundCall { instance, method, remaining, ancestry, body, .. } = call;
+        let InboundCall { instance, method, remaining, ancestry, body, compression, .. } = call;
         self.link.request_has_arrived();
         let reply = NodeReply::of_parts(self.link.clone(), kind, instance, method, record);
         if self.inner.stage() != NodeStage::Running && !self.inner.serves_while_leaving(instance, &reply, &body) {
@@ -152,11 +152,18 @@ impl ReaderTurn<'_> {
         if instance == NODE_INSTANCE
             && let Some(operation) = self.inner.extensions.operation(&reply.method().name)
         {
+            if compression.is_some() {
+                let method = reply.method().name.clone();
+                return reply
+                    .fail(SystemError::BadArguments { method, why: "an operation must not be compressed".into() });
+            }
             let header = || read_header(self.link, arrived, remaining, ancestry.as_deref());
             return (operation.serve)(self.link, &body, &header, reply);
         }
         match read_header(self.link, arrived, remaining, ancestry.as_deref()) {
-            Ok(header) => self.run(ArrivedCall { instance, header, body, reply, inline, admitted_as: None }),
+            Ok(header) => {
+                self.run(ArrivedCall { instance, header, body, compression, reply, inline, admitted_as: None })
+            }
             Err(error) => reply.fail(error),
         }
     }
@@ -253,7 +260,7 @@ fn refusal_of_unknown(link: &PeerLink, call: &mut ArrivedCall) -> Option<SystemE
     let name = &call.reply.method().name;
     let is_for_node = call.instance == NODE_INSTANCE;
     // A peer of a later release must see that this node lacks the operation, so that it can do without it.
-    let is_operation = is_for_node && name.starts_with(OPERATION_PREFIX);
+    let is_operation = is_operation(call.instance, name);
     match admit_unknown(link, name, is_for_node, &mut call.header) {
         Ok(_) if is_operation => None,
         Ok(method) => {
@@ -310,9 +317,9 @@ fn execute(link: &Arc<PeerLink>, reader: &mut Option<Box<ReaderState>>, callee: 
     let key = call.reply.key();
     let is_slow = callee.is_slow_to_decode(link, &call);
     // The closure takes the parts, because moving the call as a whole costs 1 % of its instructions.
-    let ArrivedCall { instance, header, body, reply, inline, .. } = call;
+    let ArrivedCall { instance, header, body, compression, reply, inline, .. } = call;
     run_users_code(link, reader, callee.info, key, is_slow, || {
-        begin(link, callee, ArrivedCall { instance, header, body, reply, inline, admitted_as: None })
+        begin(link, callee, ArrivedCall { instance, header, body, compression, reply, inline, admitted_as: None })
     });
 }
 

@@ -8,10 +8,11 @@ use std::{
 };
 
 use actor_core::{ActorId, AnyLocal, Header, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
-use actor_wire::{Instant, now};
+use actor_wire::{Instant, compression::Compression, now};
 use bytes::Bytes;
 
 use super::{
+    compression::plain_length,
     encoded::WrittenArguments,
     reply::{InboundKind, NodeReply},
     reply_room::RoomWait,
@@ -64,11 +65,21 @@ pub(crate) struct ArrivedCall {
     pub(crate) instance: u64,
     pub(crate) header: Header,
     pub(crate) body: Bytes,
+    /// Set if `body` is compressed. It stays so until the hooks and the interceptors have let the call in.
+    pub(crate) compression: Option<Compression>,
     pub(crate) reply: NodeReply,
     /// `true` if the reader may run the method itself.
     pub(crate) inline: bool,
     /// The method as which the hooks have admitted the call. They are not asked again after a wait for the peer's version of it.
     pub(crate) admitted_as: Option<&'static MethodInfo>,
+}
+
+impl ArrivedCall {
+    /// Returns the plain length of the arguments, in bytes.
+    #[inline(always)]
+    pub(crate) fn arguments_length(&self) -> usize {
+        plain_length(self.compression, &self.body)
+    }
 }
 
 /// Maximum number of compared methods that a reader remembers.

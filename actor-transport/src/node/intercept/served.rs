@@ -78,7 +78,7 @@ pub(crate) fn intercept(
     let waits = !method.is_urgent() && actor.is_none_or(|actor| actor.keeps_order());
     let order = Order { key: link.line_of(call.instance), waits, bytes: 0 };
     let types = callee.as_ref().ok().map(|callee| callee.types);
-    let described = inner.served_call(target, method, types, call.body.len());
+    let described = inner.served_call(target, method, types, call.arguments_length());
     let mut passage = Passage::new(inner, described, mem::take(&mut call.header), Some(order));
     passage.is_one_way = call.reply.key().is_none();
     let waiting = Some(WaitingCall { call, callee, is_for_name: false, memory: None });

@@ -256,7 +256,9 @@ impl ItemSender {
         room.bytes = room.bytes.min(room.item_bytes_max.div_ceil(8));
         let Self { source, items, link, .. } = self;
         let mut references = link.first_notes();
-        let filled = noting_into(&mut references, || ItemBatch::fill(items, &mut **source, cx, room, now));
+        let mut long_items = link.long_items();
+        let filled =
+            noting_into(&mut references, || ItemBatch::fill(items, &mut **source, cx, room, now, &mut long_items));
         let filled = filled.unwrap_or_else(|message| {
             let message = if link.inner.settings.send_panic_text { message } else { None };
             items.end = Some(Err(SystemError::Panicked { method: source.name().into(), message }));
@@ -268,6 +270,7 @@ impl ItemSender {
         if let Err(what) = link.pass(references, &mut items.body) {
             *items = OutgoingItems { end: Some(Err(SystemError::Overloaded { what })), ..OutgoingItems::default() };
         }
+        link.compress_items(long_items, &mut items.body);
         filled
     }
 }
@@ -366,7 +369,13 @@ impl Reading {
                 session.poll_items(now(), number, cx.waker())
             });
             match ready!(polled) {
-                Some(Ok(items)) => self.items = Some(items),
+                Some(Ok(mut items)) => {
+                    if let Err(error) = items.decompress() {
+                        self.close();
+                        return Poll::Ready(Some(Err(bad_item::<T>(error.to_string().into()))));
+                    }
+                    self.items = Some(items);
+                }
                 end => {
                     self.is_over = true;
                     return Poll::Ready(end.and_then(Result::err).map(Err));
