@@ -43,6 +43,7 @@ type Seeds = Vec<(&'static str, Vec<u8>)>;
 fn main() -> Result<(), Box<dyn Error>> {
     for (target, seeds) in [
         ("cluster", actor_cluster::__fuzz::seeds()),
+        ("compressed", actor_fuzz::compressed_seeds()),
         ("decode", values()?),
         ("frame", frames()?),
         ("hello", hellos()),

@@ -3,6 +3,7 @@
 //! They are plain functions, so that `cargo test` can run them on the corpora without a fuzzer.
 #![forbid(unsafe_code)]
 
+mod compressed;
 #[cfg(test)]
 mod corpus;
 mod decode;
@@ -25,6 +26,7 @@ pub use actor_cluster::__fuzz::receive as cluster;
 pub use actor_gateway::__fuzz::{json, protobuf, socket};
 
 pub use self::{
+    compressed::{compressed, compressed_seeds},
     frame::frame,
     hello::hello,
     operation::{OPERATIONS, operation, reply},
@@ -39,8 +41,9 @@ pub use self::{
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All targets, by the names of their binaries and corpora.
-pub const TARGETS: [Target; 14] = [
+pub const TARGETS: [Target; 15] = [
     ("cluster", cluster),
+    ("compressed", compressed),
     ("decode", decode),
     ("frame", frame),
     ("hello", hello),
