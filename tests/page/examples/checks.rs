@@ -5,7 +5,7 @@
 use std::{future::pending, time::Duration};
 
 use distributed_actor::{
-    ActorRef, Bytes, Context, Node, Streaming, distributed_actor,
+    ActorRef, Bytes, Compression, Context, Node, Streaming, distributed_actor,
     supervision::{Child, Strategy, Supervisor},
     transport::IntoAddress,
 };
@@ -103,6 +103,17 @@ impl Checks {
         replicas.token().cast().await.unwrap();
         assert_eq!(ActorRef::with_credential(&replicas, "key").token().await, Ok(Some("key".into())));
         assert_eq!(ActorRef::with_credential(&self.server, "key").token().await, Ok(Some("key".into())));
+    }
+
+    /// Checks that a long call and its reply are both compressed, if the server compresses.
+    pub async fn compress(&self) {
+        let node = Node::builder().compression(Compression::Lz4).start().await.unwrap();
+        let server: ActorRef<dyn Mirror> = node.service(self.address.as_str(), "mirror").unwrap();
+        let lines = Bytes::from("the same line\n".repeat(20_000));
+        assert!(server.reflect(lines.clone()).await.unwrap() == lines);
+        let session = node.peers()[0].session.unwrap();
+        assert!(session.bytes_out < 10_000 && session.bytes_in < 10_000, "{session:?}");
+        node.shutdown().await;
     }
 
     pub async fn meet(&self) {

@@ -14,7 +14,7 @@ use axum::{
     response::Html,
     routing::{any, get},
 };
-use distributed_actor::{ActorRef, Bytes, CallError, Node, Pages, SystemError};
+use distributed_actor::{ActorRef, Bytes, CallError, Compression, Node, Pages, SystemError};
 use page_tests::{Chain, Glass, Mirror};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
@@ -76,7 +76,7 @@ impl Restartable {
 }
 
 async fn start_node() -> Node {
-    let node = Node::builder().start().await.unwrap();
+    let node = Node::builder().compression(Compression::Lz4).start().await.unwrap();
     node.register("mirror", &node.spawn(Glass::default())).unwrap();
     node
 }
@@ -164,6 +164,7 @@ async fn the_code_of_a_page_runs_in_node_js() {
     script.evaluate("location.origin = process.env.SITE").await;
     script.evaluate("page.Checks.start('/actors').then((started) => checks = started)").await;
     script.evaluate("checks.local()").await;
+    script.evaluate("checks.compress()").await;
     script.evaluate("checks.meet()").await;
     let page = server.page().await;
     check_nesting(&page).await;
