@@ -246,11 +246,10 @@ impl Session {
         self.lacking & feature::NAMED == 0
     }
 
-    /// Returns `false` if the peer is known not to read compressed messages.
-    #[inline]
+    /// Returns the longest plain length of a compressed message, as far as is known. That is 0 if the peer reads none.
     #[doc(hidden)]
-    pub fn may_compress(&self) -> bool {
-        self.lacking & feature::LZ4 == 0
+    pub fn compressed_length_max(&self) -> u64 {
+        if self.lacking & feature::LZ4 == 0 { self.agreed.message_length_max } else { 0 }
     }
 
     /// Returns the encodings that the peer reads, as far as is known.

@@ -180,7 +180,9 @@ impl Session {
         }
         let (frame, compression) = match Frame::parse(body) {
             Ok(frame) => (frame, None),
-            Err(FrameError::UnknownKind(COMPRESSED)) if compression::IS_AVAILABLE && self.may_compress() => {
+            Err(FrameError::UnknownKind(COMPRESSED))
+                if compression::IS_AVAILABLE && self.compressed_length_max() > 0 =>
+            {
                 let CompressedFrame { algorithm, frame } = CompressedFrame::parse(body)?;
                 (frame, Some(algorithm))
             }

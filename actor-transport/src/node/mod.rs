@@ -231,6 +231,8 @@ pub(crate) struct PeerLink {
     closed: AtomicBool,
     /// `true` if the link has closed because the peer has said that it ends. Set before `closed`.
     peer_has_ended: AtomicBool,
+    /// The longest message that the peer takes in compressed form, as far as is known. Kept here, so that it needs no lock.
+    compressed_length_max: AtomicU64,
     /// When the latest data has arrived, in nanoseconds after the session has begun.
     arrived: AtomicU64,
     /// When the latest call or cast has arrived, in the same unit.

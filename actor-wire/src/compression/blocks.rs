@@ -31,7 +31,9 @@ impl Compressed {
         pieces: impl Iterator<Item = &'a [u8]>,
         parts: &[Range<usize>],
     ) -> Option<Self> {
-        let mut message = Splitter { pieces, piece: &[], position: 0, blocks: Vec::new() };
+        // A part with a long byte string has two pieces.
+        let blocks = Vec::with_capacity(2 * parts.len());
+        let mut message = Splitter { pieces, piece: &[], position: 0, blocks };
         let mut has_shrunk = false;
         for part in parts {
             message.split_up_to(part.start);

@@ -3,34 +3,46 @@
 //! Trying to compress images or encrypted data takes about as long as sending them over a fast network. So a sample is searched
 //! for repeats first. Its size grows only with the square root of the data's length.
 //!
-//! The sample has the words at each *step* through the data, and at all positions of two stretches that are one step long. For
-//! any distance up to half of the data, it thus has two words that are this far apart.
+//! The sample has the word at each *step* through the data, and the words at all positions of a *stretch* that is one step long.
+//! Whatever the period of a pattern, the sample thus has two words that are a multiple of it apart.
 
-/// The number of bytes in a word.
-const WORD_LENGTH: usize = 8;
-/// The table of words has `1 << TABLE_BITS` entries.
-const TABLE_BITS: u32 = 10;
-/// Data with few different bytes, such as hexadecimal digits, repeats half a word by chance. This allows one such repeat for so
-/// many steps.
-const STEPS_PER_CHANCE: usize = 64;
+/// Data from this length on, in bytes, is searched for longer words.
+const LONG: usize = 8192;
+/// The number of bytes that are read for a word.
+const READ_LENGTH: usize = 8;
 
-/// Returns `true` if a sample of `data`, which is at most a block long, has repeats that a compressor would use.
+/// Returns `true` if a sample of `data` has repeats that a compressor would use.
 pub(super) fn has_repeats(data: &[u8]) -> bool {
-    let Some(last) = data.len().checked_sub(WORD_LENGTH).filter(|last| *last >= WORD_LENGTH) else { return false };
-    let step = (last / 2).isqrt();
-    let steps = last / step;
-    let mut sample = Sample { data, step, table: [0; 1 << TABLE_BITS], chances_left: steps / STEPS_PER_CHANCE };
-    for number in 1..=steps {
-        let word = word_at(data, number * step);
-        if sample.repeats(number * step, word) {
+    if data.len() < 4 * READ_LENGTH {
+        false
+    } else if data.len() < LONG {
+        // The sample is small, and a single stretch may lie within a random id.
+        search::<4, 256>(data, 2)
+    } else {
+        // Data with few different bytes, such as hexadecimal digits, would repeat a short word by chance.
+        search::<6, 1024>(data, 1)
+    }
+}
+
+/// Searches the sample for two equal words of `WORD_LENGTH` bytes, with a table of `SLOTS` hashes.
+#[inline(always)]
+fn search<const WORD_LENGTH: usize, const SLOTS: usize>(data: &[u8], stretches: usize) -> bool {
+    // An odd step meets all fields of records whose length is a power of two.
+    let step = (data.len() / stretches).isqrt() | 1;
+    // The hash of a word of zeros is 0, so such a word counts as a repeat.
+    let mut table = [0; SLOTS];
+    for word in data.windows(READ_LENGTH).step_by(step) {
+        let hash = hash_of::<WORD_LENGTH>(word);
+        if std::mem::replace(&mut table[hash as usize % SLOTS], hash) == hash {
             return true;
         }
-        // A block has far fewer than 65,536 steps.
-        sample.table[slot_of(word)] = number as u16;
     }
-    for start in [last / 3, last / 3 * 2] {
-        for position in start..start + step {
-            if sample.repeats(position, word_at(data, position)) {
+    for stretch in 1..=stretches {
+        // The stretch lies between two steps, because the word at a step would find itself.
+        let step_before = data.len() / (stretches + 1) * stretch / step;
+        for word in data[step_before * step + 1..].windows(READ_LENGTH).take(step - 1) {
+            let hash = hash_of::<WORD_LENGTH>(word);
+            if table[hash as usize % SLOTS] == hash {
                 return true;
             }
         }
@@ -38,46 +50,12 @@ pub(super) fn has_repeats(data: &[u8]) -> bool {
     false
 }
 
-/// The words at the steps through the data.
-struct Sample<'a> {
-    data: &'a [u8],
-    step: usize,
-    /// The number of a step, by the hash of its word's first half.
-    table: [u16; 1 << TABLE_BITS],
-    /// How many more repeats of half a word are taken for chance.
-    chances_left: usize,
-}
-
-impl Sample<'_> {
-    /// Returns `true` if the word at `position` is also at a step, and not by chance.
-    #[inline(always)]
-    fn repeats(&mut self, position: usize, word: u64) -> bool {
-        let other_position = usize::from(self.table[slot_of(word)]) * self.step;
-        let other = word_at(self.data, other_position);
-        if first_half(other) != first_half(word) || other_position == position {
-            return false;
-        }
-        if other == word || self.chances_left == 0 {
-            return true;
-        }
-        self.chances_left -= 1;
-        false
-    }
-}
-
+/// Returns the Fibonacci hash of the first `LENGTH` bytes.
 #[inline(always)]
-fn word_at(data: &[u8], position: usize) -> u64 {
-    let word = data.get(position..).and_then(<[u8]>::first_chunk);
-    word.map_or(0, |word| u64::from_le_bytes(*word))
-}
-
-#[inline(always)]
-fn first_half(word: u64) -> u32 {
-    word as u32
-}
-
-/// Fibonacci hashing.
-#[inline(always)]
-fn slot_of(word: u64) -> usize {
-    (first_half(word).wrapping_mul(0x9e37_79b1) >> (u32::BITS - TABLE_BITS)) as usize
+fn hash_of<const LENGTH: usize>(bytes: &[u8]) -> u32 {
+    let read = bytes.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
+    let word = read & (u64::MAX >> (8 * (READ_LENGTH - LENGTH)));
+    let product = word.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    // The highest bits are the best ones, and choose the slot.
+    ((product >> 32) as u32).rotate_left(10)
 }

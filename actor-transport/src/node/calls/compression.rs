@@ -5,11 +5,11 @@
 //!
 //! Operations are never compressed. A relayed packet or a delivery of posts has several messages, and their credentials or metadata.
 
-use std::ops::Range;
+use std::{ops::Range, sync::atomic::Ordering};
 
 use actor_core::{EncodeBuffer, SystemError};
 use actor_wire::{
-    OnDrop,
+    OnDrop, Reads,
     compression::{self, Compression, LENGTH_MIN},
 };
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use bytes::Bytes;
 use super::operation::is_operation;
 use crate::{
     node::PeerLink,
-    protocol::{ArrivedReply, ReplyBody, Session},
+    protocol::{ArrivedReply, ReplyBody},
 };
 
 impl PeerLink {
@@ -34,12 +34,12 @@ impl PeerLink {
 
     #[inline(never)]
     fn compress_long(&self, algorithm: Compression, body: &mut EncodeBuffer) {
-        if !self.session.peek(Session::may_compress) {
+        let limit = self.compressed_length_max.load(Ordering::Relaxed);
+        if limit == 0 {
             return;
         }
         // The session would rewrite a message that is too long, which drops the compressed form.
-        let (reads, limit) = self.session.peek(|session| (session.reads(), session.agreed().message_length_max));
-        body.fit(reads, limit);
+        body.fit(Reads::All, limit);
         if body.len() as u64 <= limit {
             let whole = 0..body.len();
             body.compress(algorithm, &[whole]);
@@ -48,7 +48,7 @@ impl PeerLink {
 
     /// Returns an empty list for the places of the long items in a batch, if those are to be compressed.
     pub(crate) fn long_items(&self) -> Option<Vec<Range<usize>>> {
-        let compresses = self.inner.compression.is_some() && self.session.peek(Session::may_compress);
+        let compresses = self.inner.compression.is_some() && self.compressed_length_max.load(Ordering::Relaxed) > 0;
         if compresses { Some(Vec::new()) } else { None }
     }
 

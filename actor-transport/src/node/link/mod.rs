@@ -87,6 +87,7 @@ impl PeerLink {
             connection_end: ConnectionEnd::default(),
             closed: AtomicBool::new(false),
             peer_has_ended: AtomicBool::new(false),
+            compressed_length_max: AtomicU64::new(inner.limits.message_length_max),
             arrived: AtomicU64::new(0),
             request_arrived: AtomicU64::new(0),
             has_had_cast: AtomicBool::new(false),
@@ -284,6 +285,7 @@ impl PeerLink {
             let _ = self.identity.set(identity);
             session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
             session.set_costly_writes(carries.has_costly_writes);
+            self.compressed_length_max.store(session.compressed_length_max(), Ordering::Relaxed);
             true
         });
         self.changed.notify_waiters();
