@@ -1,6 +1,6 @@
 //! What tonic's users have generated: the clients and the servers of services.
 
-#[cfg(any(feature = "rpc", feature = "streams", feature = "gateway", feature = "overload"))]
+#[cfg(any(feature = "rpc", feature = "streams", feature = "gateway", feature = "overload", feature = "compression"))]
 fn main() {
     use tonic_build::manual::{Builder, Method, Service};
 
@@ -48,8 +48,18 @@ fn main() {
         let compute = method("compute", "Compute", number, number).build();
         services.push(Service::builder().package("peers").name("Computer").method(compute).build());
     }
+    if cfg!(feature = "compression") {
+        let store = method("store", "Store", "crate::tonic::Records", "crate::tonic::Stored").build();
+        services.push(Service::builder().package("peers").name("Sink").method(store).build());
+    }
     Builder::new().compile(&services);
 }
 
-#[cfg(not(any(feature = "rpc", feature = "streams", feature = "gateway", feature = "overload")))]
+#[cfg(not(any(
+    feature = "rpc",
+    feature = "streams",
+    feature = "gateway",
+    feature = "overload",
+    feature = "compression"
+)))]
 fn main() {}
