@@ -3,6 +3,7 @@
 use std::{borrow::Cow, ops::Range};
 
 use bytes::Bytes;
+use serde::Deserialize;
 
 use super::{algorithm::Compression, repeats::has_repeats};
 use crate::message_buffer;
@@ -126,7 +127,7 @@ fn join(plain_length: usize, blocks: &[Block<'_>]) -> Option<Bytes> {
 /// Returns the plain length that a compressed message claims. `payload` may be just its first chunk.
 #[must_use]
 pub fn plain_length(payload: &[u8]) -> Option<u64> {
-    postcard::take_from_bytes(payload).ok().map(|(length, _)| length)
+    take(payload).ok().map(|(length, _)| length)
 }
 
 /// Returns the plain form of a compressed message. The caller has checked its [`plain_length`], because this allocates as much.
@@ -134,11 +135,10 @@ pub fn plain_length(payload: &[u8]) -> Option<u64> {
 /// # Errors
 /// If a block is damaged, or if the blocks do not add up to the plain length.
 pub fn decompress(algorithm: Compression, payload: &[u8]) -> Result<Bytes, DecompressError> {
-    let (claimed, mut rest) = postcard::take_from_bytes::<usize>(payload).map_err(|_| DecompressError::Truncated)?;
+    let (claimed, mut rest) = take::<usize>(payload)?;
     let mut plain = message_buffer::with_capacity(claimed);
     while !rest.is_empty() {
-        let ((plain_length, block), after) =
-            postcard::take_from_bytes::<(usize, &[u8])>(rest).map_err(|_| DecompressError::Truncated)?;
+        let ((plain_length, block), after) = take::<(usize, &[u8])>(rest)?;
         rest = after;
         let start = plain.len();
         if plain_length > claimed - start {
@@ -161,6 +161,12 @@ pub fn decompress(algorithm: Compression, payload: &[u8]) -> Result<Bytes, Decom
         return Err(DecompressError::Shorter { claimed, length: plain.len() });
     }
     Ok(message_buffer::filled(plain))
+}
+
+/// Reads a length or a block, and returns the rest.
+#[allow(clippy::disallowed_methods, reason = "numbers and borrowed bytes are not nested, and allocate nothing")]
+fn take<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<(T, &'a [u8]), DecompressError> {
+    postcard::take_from_bytes(bytes).map_err(|_| DecompressError::Truncated)
 }
 
 /// What is wrong with a compressed message of a peer.
