@@ -2,22 +2,29 @@
 //!
 //! Once a method has run, its reply takes memory or is lost. So the call waits before that, and the node has to guess the length
 //! from the method's earlier replies. The peer's later requests wait behind the call, which keeps their order.
+//!
+//! The guess may be wrong, so the wait for it is short: it ends if the method does not reply, as a long poll does not.
 
 use std::{
+    collections::BTreeMap,
     pin::pin,
     sync::{
-        Arc, OnceLock,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
+    time::Duration,
 };
 
 use actor_core::{BoxFuture, MethodTypes};
-use actor_wire::runtime::timeout;
+use actor_wire::{
+    Instant, later, lock, now,
+    runtime::{sleep_until, timeout},
+};
 
 use super::serving::ArrivedCall;
 use crate::node::{
     PeerLink,
-    link::memory::{Reservation, patience},
+    link::memory::{MemoryShare, Reservation, STANDSTILL, patience},
     runtimes::before,
 };
 
@@ -25,13 +32,18 @@ use crate::node::{
 const SHORT_MAX: u32 = 64 * 1024;
 /// How many methods are remembered. Of two with the same place, the one with long replies has it.
 const PLACES: usize = 256;
+/// How long calls wait for the first reply of their method. Most methods have short replies, so this must not be noticeable.
+const FIRST_REPLY_WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// The lengths that a node expects of its methods' replies.
-///
-/// A place has the upper half of a method's hash, and the expected length in its lower half. It is 0 until a method takes it.
-/// A node that serves no calls needs no places.
 #[derive(Default)]
-pub(crate) struct ReplyLengths(OnceLock<Box<[AtomicU64; PLACES]>>);
+pub(crate) struct ReplyLengths {
+    /// A place has the upper half of a method's hash, and the expected length in its lower half. It is 0 until a method takes it.
+    /// A node that serves no calls needs no places.
+    places: OnceLock<Box<[AtomicU64; PLACES]>>,
+    /// For each place, since when calls have waited without a reply of their method.
+    silent_since: Mutex<BTreeMap<usize, Instant>>,
+}
 
 /// Stands for each length up to [`SHORT_MAX`].
 const SHORT: u32 = 1;
@@ -39,6 +51,7 @@ const SHORT: u32 = 1;
 const ASSUMED: u32 = 1 << 31;
 
 /// Kept by a call until it has replied, so that the length of the reply is noted.
+#[derive(Default)]
 pub(crate) struct ReplyRoom(Option<Reservation>);
 
 /// A wait for room. It ends without a reservation if the call has to run regardless.
@@ -80,23 +93,44 @@ impl ReplyLengths {
         let known = self.get(method).filter(|known| known & ASSUMED == 0).unwrap_or(0);
         if known != SHORT || length > SHORT_MAX {
             self.set(method, length.max(known - known / 8));
+            self.end_silence(method);
         }
     }
 
-    /// Halves an assumed length. Its method may wait for an event, or for further calls, so these must not wait for long.
-    fn assume_less(&self, method: u64) {
-        if let Some(length) = self.get(method)
-            && length & ASSUMED != 0
+    /// Waits until calls of the method need no room. The node forgets the expected length if the method is silent although
+    /// memory is plentiful: it may wait for an event, or for the very calls that wait here.
+    async fn until_short(&self, method: u64, share: &MemoryShare, first_reply_wait: Duration) {
+        while let Some(length) = self.get(method)
+            && length != SHORT
         {
-            self.set(method, ASSUMED | ((length & !ASSUMED) / 2));
+            let is_assumed = length & ASSUMED != 0;
+            let since = *lock(&self.silent_since).entry(index_of(method)).or_insert_with(now);
+            let end = later(since, if is_assumed { first_reply_wait } else { STANDSTILL });
+            if now() < end {
+                sleep_until(end.into()).await;
+                continue;
+            }
+            if is_assumed || share.is_plentiful() {
+                self.set(method, SHORT);
+            }
+            self.end_silence(method);
         }
+    }
+
+    fn end_silence(&self, method: u64) {
+        lock(&self.silent_since).remove(&index_of(method));
     }
 
     #[inline]
     fn place(&self, method: u64) -> &AtomicU64 {
-        let places = self.0.get_or_init(|| Box::new([const { AtomicU64::new(0) }; PLACES]));
-        &places[method as usize % PLACES]
+        let places = self.places.get_or_init(|| Box::new([const { AtomicU64::new(0) }; PLACES]));
+        &places[index_of(method)]
     }
+}
+
+#[inline]
+fn index_of(method: u64) -> usize {
+    method as usize % PLACES
 }
 
 /// Reserves room for the reply of a call whose method may have long ones. Returns the wait for it, if there is no room now.
@@ -113,6 +147,7 @@ pub(super) fn reserve(link: &Arc<PeerLink>, types: MethodTypes, call: &mut Arriv
         return None;
     }
     let others = link.running_calls();
+    link.session.outbound.end_old_reservations();
     let reservation = link.session.outbound.try_reserve(lengths.bytes(method, others), 0);
     if reservation.is_some() || !link.may_be_held_up() {
         call.reply.room = Some(Box::new(ReplyRoom(reservation)));
@@ -122,14 +157,19 @@ pub(super) fn reserve(link: &Arc<PeerLink>, types: MethodTypes, call: &mut Arriv
     let share = link.session.outbound.clone();
     let deadline = call.header.end();
     Some(Box::pin(async move {
-        // A method may run for long, or wait for a call that stands in the line. So its reservation does not last.
-        let on_delay = || {
-            share.let_reservations_lapse();
-            inner.reply_lengths.assume_less(method);
+        let lengths = &inner.reply_lengths;
+        let patience = patience(deadline);
+        let bytes = || {
+            share.end_old_reservations();
+            lengths.bytes(method, others)
         };
-        let reservation = share.reserve(|| inner.reply_lengths.bytes(method, others), 0, on_delay);
-        let reservation = timeout(patience(deadline), before(pin!(share.standstill()), reservation)).await;
-        Box::new(ReplyRoom(reservation.ok().flatten()))
+        let needless = pin!(lengths.until_short(method, &share, FIRST_REPLY_WAIT_MAX.min(patience / 8)));
+        let reservation = before(needless, async {
+            share.until_within_part().await;
+            share.reserve(bytes, 0).await
+        });
+        let reservation = timeout(patience, before(pin!(share.standstill()), reservation)).await;
+        Box::new(ReplyRoom(reservation.ok().flatten().flatten()))
     }))
 }
 

@@ -148,7 +148,12 @@ impl PeerRequests {
 
     #[cold]
     fn poll_room(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some(Poll::Ready(room)) = self.room_wait.as_mut().map(|wait| wait.as_mut().poll(cx)) else { return false };
+        let room = match self.room_wait.as_mut().map(|wait| wait.as_mut().poll(cx)) {
+            Some(Poll::Ready(room)) => room,
+            // While memory is plentiful, the wait is only a precaution. That is not worth delaying other requests.
+            _ if self.link.session.outbound.is_plentiful() && self.holds_up_others() => Box::default(),
+            _ => return false,
+        };
         self.room_wait = None;
         if let Some(call) = &mut self.waiting {
             call.reply.room = Some(room);
@@ -162,6 +167,16 @@ impl PeerRequests {
             }
         }
         true
+    }
+
+    /// Returns `true` if anything but further calls of the same method stands behind the waiting call.
+    fn holds_up_others(&self) -> bool {
+        let Some(waiting) = &self.waiting else { return false };
+        self.events.iter().any(|event| match event {
+            Event::Call(_, call) => call.method.hash != waiting.reply.method().hash,
+            Event::Introduced { .. } | Event::Schema { .. } | Event::LateReply => false,
+            _ => true,
+        })
     }
 
     /// Learns the addresses of the nodes to which the received data refers. This must happen before the data is used.

@@ -7,8 +7,10 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
+use tokio::sync::Notify;
+
 use self::line::Line;
-pub(crate) use self::line::{Parked, Reservation, patience};
+pub(crate) use self::line::{Parked, Reservation, STANDSTILL, patience};
 
 /// Bytes that a connection may always hold. Smaller amounts are not worth a comparison with other connections.
 const SMALL: u64 = 16 * 1024;
@@ -39,6 +41,8 @@ pub(crate) struct MemoryShare {
     reported: AtomicU64,
     /// How much the connection may hold as a modest one.
     allowance: AtomicU64,
+    /// Notified when the session reports less.
+    freed: Notify,
 }
 
 impl Memory {
@@ -52,6 +56,7 @@ impl Memory {
             held: AtomicU64::new(0),
             reported: AtomicU64::new(0),
             allowance: AtomicU64::new(0),
+            freed: Notify::new(),
         })
     }
 
@@ -136,6 +141,7 @@ impl MemoryShare {
             self.reported.store(bytes, Ordering::Relaxed);
             self.change(bytes.wrapping_sub(reported));
             if bytes < reported {
+                self.freed.notify_waiters();
                 self.memory.line.note_freed();
             }
         }

@@ -4,6 +4,7 @@
 //! makes a reply (`calls/reply_room.rs`). Reservations keep the memory below the half at which connections are refused.
 
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -20,8 +21,10 @@ use tokio::sync::Notify;
 use super::MemoryShare;
 use crate::waiting::wait_for;
 
-/// The first connection in the line is *delayed* each time it has waited this long. The line stands still after twice this time.
-const DELAY: Duration = Duration::from_millis(400);
+/// How long the room for a reply stays reserved. Its method may run for long, or wait for a call that stands in the line.
+const REPLY_RESERVATION_MAX: Duration = Duration::from_millis(400);
+/// The line stands still if no message has made progress for this long.
+pub(crate) const STANDSTILL: Duration = Duration::from_millis(800);
 
 #[derive(Debug, Default)]
 pub(super) struct Line {
@@ -38,18 +41,23 @@ pub(super) struct Line {
 #[derive(Debug, Default)]
 struct Reserved {
     bytes: u64,
-    count: u64,
-    /// Counts how often all reservations have lapsed.
-    round: u64,
+    /// The reservations by their numbers, and so the oldest one first.
+    grants: BTreeMap<u64, Grant>,
+    next_number: u64,
     /// When a message has last made progress.
     moved_at: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Grant {
+    bytes: u64,
+    at: Instant,
 }
 
 /// Room for the bytes of one message that are still to come, freed on drop.
 pub(crate) struct Reservation {
     share: Arc<MemoryShare>,
-    bytes: u64,
-    round: u64,
+    number: u64,
 }
 
 /// The bytes that a connection holds of a message for which it waits. They do not count against the others, or all could wait for
@@ -66,6 +74,12 @@ impl Line {
             self.freed.notify_one();
         }
     }
+
+    /// Counts a waiter until the result is dropped.
+    fn count_waiter(&self) -> OnDrop<impl FnMut()> {
+        self.waiters.fetch_add(1, Relaxed);
+        OnDrop(|| _ = self.waiters.fetch_sub(1, Relaxed))
+    }
 }
 
 impl MemoryShare {
@@ -75,40 +89,42 @@ impl MemoryShare {
         let mut reserved = lock(&line.reserved);
         let waiters = line.waiters.load(Relaxed);
         // A connection that asks for no more than its part need not wait behind peers that hoard.
-        let rivals = self.memory.holders.load(Relaxed).max(reserved.count + waiters + 1);
-        let is_within_part = self.held() + bytes <= self.memory.part_among(rivals)
-            && self.memory.used.load(Relaxed) + reserved.bytes + bytes <= self.memory.limit;
-        if is_within_part || (waiters == 0 && self.fits(&reserved, bytes, parked)) {
+        if self.is_within_part(&reserved, bytes, waiters) || (waiters == 0 && self.fits(&reserved, bytes, parked)) {
             Some(self.grant(&mut reserved, bytes))
         } else {
             None
         }
     }
 
-    /// Waits in the line, and reserves room. `on_delay` is called each time that the line is [delayed](DELAY) by this connection.
-    pub(crate) async fn reserve(
-        self: &Arc<Self>,
-        bytes: impl Fn() -> u64,
-        parked: u64,
-        on_delay: impl Fn(),
-    ) -> Reservation {
+    /// Waits until the connection holds no more than its part. Otherwise, one that does not read would block the front of the line.
+    pub(crate) async fn until_within_part(&self) {
+        let _waiter = self.memory.line.count_waiter();
+        wait_for(&self.freed, || {
+            let part = self.memory.part_among(self.memory.holders.load(Relaxed));
+            if self.holds_little() || self.held() <= part { Some(()) } else { None }
+        })
+        .await;
+    }
+
+    /// Waits in the line, and reserves room. `bytes` is asked for each attempt.
+    pub(crate) async fn reserve(self: &Arc<Self>, bytes: impl Fn() -> u64, parked: u64) -> Reservation {
         let line = &self.memory.line;
-        line.waiters.fetch_add(1, Relaxed);
-        let _leave = OnDrop(|| _ = line.waiters.fetch_sub(1, Relaxed));
+        let _waiter = line.count_waiter();
         let _first = line.first.lock().await;
         let try_grant = || {
             let bytes = bytes();
             let mut reserved = lock(&line.reserved);
-            if bytes > 0 && !self.fits(&reserved, bytes, parked) {
+            // If peers hoard the half, the line goes on in the room that is kept for the others.
+            if bytes > 0 && !self.fits(&reserved, bytes, parked) && !self.is_within_part(&reserved, bytes, 0) {
                 return None;
             }
             reserved.moved_at = Some(now());
             Some(self.grant(&mut reserved, bytes))
         };
         loop {
-            match timeout(DELAY, wait_for(&line.freed, &try_grant)).await {
-                Ok(reservation) => return reservation,
-                Err(_) => on_delay(),
+            // Reservations that grow old wake no task.
+            if let Ok(reservation) = timeout(REPLY_RESERVATION_MAX, wait_for(&line.freed, &try_grant)).await {
+                return reservation;
             }
         }
     }
@@ -117,7 +133,7 @@ impl MemoryShare {
     pub(crate) async fn standstill(&self) {
         let mut since = now();
         loop {
-            sleep_until(later(since, 2 * DELAY).into()).await;
+            sleep_until(later(since, STANDSTILL).into()).await;
             let moved_at = lock(&self.memory.line.reserved).moved_at;
             match moved_at {
                 Some(moved_at) if moved_at > since => since = moved_at,
@@ -135,12 +151,15 @@ impl MemoryShare {
         }
     }
 
-    /// Frees the room of all reservations on the node.
-    pub(crate) fn let_reservations_lapse(&self) {
-        let mut reserved = lock(&self.memory.line.reserved);
-        reserved.bytes = 0;
-        reserved.count = 0;
-        reserved.round += 1;
+    /// Frees the room that the node has kept for too long for replies that have not come.
+    pub(crate) fn end_old_reservations(&self) {
+        let now = now();
+        let reserved = &mut *lock(&self.memory.line.reserved);
+        while let Some(oldest) = reserved.grants.first_entry()
+            && later(oldest.get().at, REPLY_RESERVATION_MAX) <= now
+        {
+            reserved.bytes -= oldest.remove().bytes;
+        }
     }
 
     /// Parks bytes that the connection holds. Returns `None` if too many are parked.
@@ -151,6 +170,13 @@ impl MemoryShare {
         let mut parked = Parked { share: self.clone(), bytes: 0 };
         parked.set(bytes);
         Some(parked)
+    }
+
+    /// Returns `true` if the connection stays within its part, when it shares with the holders and with this many `waiters`.
+    fn is_within_part(&self, reserved: &Reserved, bytes: u64, waiters: u64) -> bool {
+        let rivals = self.memory.holders.load(Relaxed).max(reserved.grants.len() as u64 + waiters + 1);
+        self.held() + bytes <= self.memory.part_among(rivals)
+            && self.memory.used.load(Relaxed) + reserved.bytes + bytes <= self.memory.limit
     }
 
     fn fits(&self, reserved: &Reserved, bytes: u64, parked: u64) -> bool {
@@ -165,18 +191,20 @@ impl MemoryShare {
 
     fn grant(self: &Arc<Self>, reserved: &mut Reserved, bytes: u64) -> Reservation {
         reserved.bytes += bytes;
-        reserved.count += 1;
-        Reservation { share: self.clone(), bytes, round: reserved.round }
+        let number = reserved.next_number;
+        reserved.next_number += 1;
+        reserved.grants.insert(number, Grant { bytes, at: now() });
+        Reservation { share: self.clone(), number }
     }
 }
 
 impl Reservation {
     /// Frees the room beyond `bytes`, because the connection holds that part of the message now.
     pub(crate) fn shrink_to(&mut self, bytes: u64) {
-        let freed = self.bytes.saturating_sub(bytes);
-        self.bytes -= freed;
-        let mut reserved = lock(&self.share.memory.line.reserved);
-        if reserved.round == self.round {
+        let reserved = &mut *lock(&self.share.memory.line.reserved);
+        if let Some(grant) = reserved.grants.get_mut(&self.number) {
+            let freed = grant.bytes.saturating_sub(bytes);
+            grant.bytes -= freed;
             reserved.bytes -= freed;
         }
     }
@@ -186,9 +214,8 @@ impl Drop for Reservation {
     fn drop(&mut self) {
         let line = &self.share.memory.line;
         let mut reserved = lock(&line.reserved);
-        if reserved.round == self.round {
-            reserved.bytes -= self.bytes;
-            reserved.count -= 1;
+        if let Some(grant) = reserved.grants.remove(&self.number) {
+            reserved.bytes -= grant.bytes;
         }
         drop(reserved);
         line.note_freed();
