@@ -117,6 +117,13 @@ impl ReplyLengths {
         }
     }
 
+    /// Notes that memory is short. A method with long replies is then silent because its calls cannot begin.
+    fn excuse_silence(&self, method: u64) {
+        if self.get(method).is_some_and(|length| length & ASSUMED == 0) {
+            self.end_silence(method);
+        }
+    }
+
     fn end_silence(&self, method: u64) {
         lock(&self.silent_since).remove(&index_of(method));
     }
@@ -161,6 +168,9 @@ pub(super) fn reserve(link: &Arc<PeerLink>, types: MethodTypes, call: &mut Arriv
         let patience = patience(deadline);
         let bytes = || {
             share.end_old_reservations();
+            if !share.is_plentiful() {
+                lengths.excuse_silence(method);
+            }
             lengths.bytes(method, others)
         };
         let needless = pin!(lengths.until_short(method, &share, FIRST_REPLY_WAIT_MAX.min(patience / 8)));
