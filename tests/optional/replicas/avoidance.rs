@@ -50,7 +50,7 @@ async fn a_timeout_at_the_healthy_server_does_not_lead_back_to_the_stuck_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rare_caller_loses_a_call_a_minute_to_a_stuck_server_and_none_to_an_overloaded_one() {
+async fn a_rare_caller_loses_few_calls_to_a_stuck_server_and_none_to_an_overloaded_one() {
     let (fleet, clerk) = with_stuck(3, 1).await;
     fleet.clog(1).await;
     let mut failed = 0;
@@ -58,10 +58,53 @@ async fn a_rare_caller_loses_a_call_a_minute_to_a_stuck_server_and_none_to_an_ov
         if clerk.work(1).await.is_err() {
             failed += 1;
         }
-        sleep(10 * SECOND).await;
+        sleep(30 * SECOND).await;
     }
-    // The stuck server is tried again after a minute.
-    assert!(failed <= 25 && failed == fleet.take_counts()[0], "{failed}");
+    assert!(failed <= 6 && failed == fleet.take_counts()[0], "{failed}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rare_caller_goes_around_a_slow_or_broken_server() {
+    for (servers, pause) in [(2, 1), (3, 4), (3, 10)] {
+        for (slowness, error_percentage, percentage_max) in [(99, 0, 5), (0, 100, 10)] {
+            let (fleet, clerk) = with_stuck(servers, 0).await;
+            fleet.gauges[0].slowness.store(slowness, SeqCst);
+            fleet.gauges[0].error_percentage.store(error_percentage, SeqCst);
+            for _ in 0..100 {
+                drop(clerk.order(20).await);
+                sleep(pause * SECOND).await;
+            }
+            let counts = fleet.take_counts();
+            assert!(counts[0] <= percentage_max, "{counts:?}: every {pause} s, slowness {slowness}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rare_caller_gives_healthy_servers_even_shares() {
+    for (servers, ms) in [(2, 2000), (3, 20), (4, 300)] {
+        let (fleet, clerk) = with_stuck(servers, 0).await;
+        for _ in 0..60 {
+            clerk.work(ms).await.unwrap();
+            sleep(5 * SECOND).await;
+        }
+        fleet.assert_even(servers);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_recovers_during_a_pause_has_its_share_of_the_next_batch() {
+    let fleet = Fleet::cloned(3).await;
+    let clerk = fleet.listed().await;
+    fleet.gauges[0].slowness.store(STUCK, SeqCst);
+    for _ in 0..2 {
+        join_all((0..30).map(|_| clerk.work(1))).await;
+    }
+    fleet.gauges[0].slowness.store(0, SeqCst);
+    sleep(90 * SECOND).await;
+    fleet.take_counts();
+    join_all((0..90).map(|_| clerk.work(1))).await;
+    fleet.assert_even(3);
 }
 
 #[tokio::test(start_paused = true)]

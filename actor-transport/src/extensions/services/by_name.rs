@@ -72,8 +72,9 @@ impl Node {
     ///   Any other call never runs twice. After an attempt that may have run, the outcome is never `NotExecuted`.
     /// - **If no server is left,** a call fails at once with the reason, such as `Connect` or `UnknownName`. So a
     ///   single address is useful, too: its calls fail while the server is down, and work again after a restart.
-    /// - **A server that is slow, or keeps returning errors,** gets few calls, unless all are alike. It is tried again within
-    ///   about a minute. One that is [not ready](Self::not_ready) gets none while another one is ready.
+    /// - **A server that is slow, or keeps returning errors,** gets few calls, unless all are alike. It is tried again after
+    ///   about a minute and 30 calls. One that is [not ready](Self::not_ready) gets none while another one is
+    ///   ready.
     /// - **One-way messages** go to the servers in turn, and are not repeated once they have left.
     /// - **Streams** end with their connection. A call with a stream among its arguments is sent only once.
     /// - **Monitors and links** only log a warning, and `kill` fails with `Unauthorized`. `stop` and `terminated` do

@@ -4,10 +4,9 @@
 //! which to learn, so they go to the servers in turn.
 
 use actor_core::NodeId;
-use actor_wire::{Instant, now};
 
 use super::{
-    cost::{Record, Tolerance, Verdict, fade_factor},
+    cost::{Fading, Record, Tolerance, Verdict},
     random::Random,
 };
 use crate::node::forwarder::RequestKind;
@@ -21,7 +20,7 @@ pub(super) struct Balancer {
     /// Sorted by their nodes.
     servers: Vec<Server>,
     tolerance: Tolerance,
-    faded_at: Instant,
+    fading: Fading,
     /// Equal servers get one call in each round, in a random order. A fixed order could match a pattern of the calls.
     round: u64,
     /// Number of replies so far.
@@ -59,7 +58,7 @@ impl Balancer {
         Self {
             servers: Vec::new(),
             tolerance: Tolerance::new(),
-            faded_at: now(),
+            fading: Fading::new(),
             round: 1,
             replies: 0,
             // Clients that send one message each must not all begin with the same server.
@@ -94,6 +93,7 @@ impl Balancer {
 
     /// Counts a request as in flight until [`finish`](Self::finish).
     pub(super) fn begin(&mut self, choice: Choice, kind: RequestKind) {
+        self.fading.count_request();
         let server = &mut self.servers[choice.position];
         server.in_flight += 1;
         if kind == RequestKind::Message {
@@ -127,9 +127,7 @@ impl Balancer {
 
     /// Lets what is known fade. It is done here, so that a call need not read the clock.
     pub(super) fn review(&mut self, is_ready: Fits<'_>) {
-        let now = now();
-        let factor = fade_factor(now.saturating_duration_since(self.faded_at));
-        self.faded_at = now;
+        let factor = self.fading.take_factor();
         self.tolerance.fade(factor);
         for server in &mut self.servers {
             server.record.fade(factor);

@@ -3,17 +3,21 @@
 //! A server has a mean *time*, and a *doubt* that doubles with each error in a row. Each multiplies its cost by as much as it
 //! exceeds the [`Tolerance`]. All of these fade, so a server that gets no calls is tried again.
 
-use std::time::Duration;
+use std::{mem, time::Duration};
 
 use actor_wire::{Instant, now};
 
 /// What is known falls to 37 % in this time.
 const FADE_TIME: Duration = Duration::from_secs(10);
+/// Each request lets what is known fade for at most this long. So a stuck server gets at most one of about 30.
+const FADE_TIME_PER_REQUEST: Duration = Duration::from_secs(2);
+/// The highest cost fades in this time.
+const FADE_TIME_MAX: Duration = Duration::from_secs(70);
 /// A refused call goes to another server, so a new try costs nothing. The doubt from refusals fades this many times faster.
 const REFUSAL_FADE: i32 = 8;
 /// The least weight of a new time in the mean.
 const WEIGHT_MIN: f32 = 0.2;
-/// The highest multiple of the tolerance. It fades in 70 s.
+/// The highest multiple of the tolerance.
 const EXCESS_MAX: f32 = 1024.0;
 /// The least tolerance: shorter times are mostly noise, and two errors in a row may be the faults of their calls.
 const TOLERANCE_MIN: Tolerance = Tolerance { seconds: 0.01, doubt: 4.0 };
@@ -55,6 +59,18 @@ pub(super) enum Verdict {
 pub(super) struct Tolerance {
     seconds: f32,
     doubt: f32,
+}
+
+/// Says how far what is known has faded. That takes both time and requests: with time alone, a client that calls rarely
+/// would forget a stuck server between its calls.
+pub(super) struct Fading {
+    looked_at: Instant,
+    /// The time that has passed, and still lacks its requests.
+    passed: Duration,
+    /// The time that earlier requests still allow.
+    allowed: Duration,
+    /// Number of requests that are not yet part of `allowed`.
+    requests: u32,
 }
 
 impl Record {
@@ -164,7 +180,26 @@ impl Tolerance {
     }
 }
 
-/// Returns how much of what is known is left after this time.
-pub(super) fn fade_factor(time: Duration) -> f32 {
-    (-time.div_duration_f32(FADE_TIME)).exp()
+impl Fading {
+    pub(super) fn new() -> Self {
+        Self { looked_at: now(), passed: Duration::ZERO, allowed: Duration::ZERO, requests: 0 }
+    }
+
+    #[inline]
+    pub(super) fn count_request(&mut self) {
+        self.requests = self.requests.saturating_add(1);
+    }
+
+    /// Returns how much is left of what was known when this was last called.
+    pub(super) fn take_factor(&mut self) -> f32 {
+        let now = now();
+        let requests = mem::take(&mut self.requests);
+        self.passed = FADE_TIME_MAX.min(self.passed + now.saturating_duration_since(self.looked_at));
+        self.allowed = FADE_TIME_MAX.min(self.allowed + FADE_TIME_PER_REQUEST * requests);
+        self.looked_at = now;
+        let time = self.passed.min(self.allowed);
+        self.passed -= time;
+        self.allowed -= time;
+        (-time.div_duration_f32(FADE_TIME)).exp()
+    }
 }
