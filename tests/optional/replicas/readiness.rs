@@ -52,14 +52,33 @@ async fn a_check_that_flaps_floods_neither_the_log_nor_the_connections() {
             sleep(MS).await;
         }
     }
-    assert_eq!(log.lines(&["it flaps"]).len(), 2);
-    // The last line must not say that all is well.
     let _outage = fleet.server(0).not_ready("it flaps");
     sleep(61 * SECOND).await;
-    assert!(log.lines(&["it flaps"])[2].contains("WARN"));
+    assert_eq!(log.lines(&["it flaps"]).len(), 3);
     fleet.take_counts();
     assert_eq!(used(&fleet, &clerk).await, [false, true, false, false]);
     assert_eq!(fleet.switch.wiring().attempts, dials);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_line_about_an_outage_is_true_after_a_relapse() {
+    let (log, _guard) = Log::begin(Level::INFO);
+    let fleet = Fleet::of(1).await;
+    let server = fleet.server(0);
+    let warnings = || Vec::from_iter(log.lines(&["no database"]).iter().map(|line| line.contains("WARN")));
+    let outage = server.not_ready("no database");
+    sleep(2 * SECOND).await;
+    drop(outage);
+    sleep(2 * SECOND).await;
+    let relapse = server.not_ready("no database");
+    assert_eq!(warnings(), [true, false, true]);
+    sleep(100 * SECOND).await;
+    drop(relapse);
+    assert_eq!(server.health(), []);
+    sleep(61 * SECOND).await;
+    assert_eq!(warnings(), [true, false, true, false]);
+    let _outage = server.not_ready("no database");
+    assert_eq!(warnings(), [true, false, true, false, true]);
 }
 
 #[tokio::test(start_paused = true)]

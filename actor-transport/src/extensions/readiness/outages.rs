@@ -4,16 +4,20 @@ use std::{
     collections::BTreeMap,
     fmt,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use actor_core::{LogLimit, OneLine};
-use actor_wire::lock;
+use actor_wire::{Instant, StateLog, StateWarning, later, lock, now};
 
 use super::Readiness;
 use crate::{
     health::{Problem, ProblemKind},
     node::{Inner, Node, extension::Extension},
 };
+
+/// For how long after the end of an outage a [`StateLog`] takes the next one for a relapse.
+const RELAPSE_TIME: Duration = Duration::from_secs(60);
 
 impl Node {
     /// Marks the node as not [ready](Self::is_ready) until the returned value is dropped.
@@ -74,71 +78,73 @@ impl fmt::Debug for NotReady {
     }
 }
 
-/// The reasons of the [`NotReady`] values that live. Values with the same reason share an outage, so that a check can replace its value.
+/// The reasons of the [`NotReady`] values. Values with the same reason share an outage, so that a check can replace its value.
 #[derive(Default)]
 pub(crate) struct Outages {
-    by_reason: Mutex<BTreeMap<String, Outage>>,
+    by_reason: Mutex<BTreeMap<String, ReasonState>>,
     lines: LogLimit,
 }
 
 #[derive(Default)]
-struct Outage {
+struct ReasonState {
+    /// Number of the values that live.
     values: usize,
-    /// `true` if its beginning is in the log. Only then is its end logged.
-    is_logged: bool,
+    log: StateLog,
+    /// Set once an end is logged. Until this time, the log has to recognize a relapse.
+    kept_until: Option<Instant>,
 }
 
 impl Outages {
     pub(crate) fn problems(&self) -> Vec<Problem> {
         let blocks_readiness = true;
-        let problem =
-            |reason| Problem::new(ProblemKind::NotReady, blocks_readiness, format!("the node is not ready: {reason}"));
-        lock(&self.by_reason).keys().map(problem).collect()
-    }
-
-    /// Logs the outages for which the limit had no room when they began. Returns `true` if none is left.
-    pub(super) fn log_remaining(&self) -> bool {
-        let mut remaining = Vec::new();
-        for (reason, outage) in &*lock(&self.by_reason) {
-            if !outage.is_logged {
-                remaining.push(reason.clone());
+        let mut problems = Vec::new();
+        for (reason, state) in &*lock(&self.by_reason) {
+            if state.values > 0 {
+                let message = format!("the node is not ready: {reason}");
+                problems.push(Problem::new(ProblemKind::NotReady, blocks_readiness, message));
             }
         }
-        for reason in &remaining {
-            self.log_beginning(reason);
+        problems
+    }
+
+    /// Writes the lines that had to wait. Returns `true` if no more can follow.
+    pub(super) fn log_remaining(&self) -> bool {
+        let reasons: Vec<_> = lock(&self.by_reason).keys().cloned().collect();
+        for reason in &reasons {
+            self.log(reason);
         }
-        remaining.is_empty()
+        reasons.is_empty()
     }
 
     fn begin(&self, reason: &str) {
         lock(&self.by_reason).entry(reason.into()).or_default().values += 1;
-        self.log_beginning(reason);
+        self.log(reason);
     }
 
     fn end(&self, reason: &str) {
-        let mut by_reason = lock(&self.by_reason);
-        let Some(outage) = by_reason.get_mut(reason) else { return };
-        outage.values -= 1;
-        if outage.values > 0 {
-            return;
+        if let Some(state) = lock(&self.by_reason).get_mut(reason) {
+            state.values -= 1;
         }
-        let is_logged = outage.is_logged;
-        by_reason.remove(reason);
-        drop(by_reason);
-        if is_logged {
-            tracing::info!(target: "distributed_actor", "the node's outage is over: {reason}");
-        }
+        self.log(reason);
     }
 
-    fn log_beginning(&self, reason: &str) {
+    /// Brings the log up to date. It is written without the lock, because a subscriber may ask for the node's health.
+    fn log(&self, reason: &str) {
+        let now = now();
         let mut by_reason = lock(&self.by_reason);
-        let Some(outage) = by_reason.get_mut(reason) else { return };
-        if outage.is_logged || self.lines.admit(reason).is_none() {
-            return;
+        let Some(state) = by_reason.get_mut(reason) else { return };
+        if state.values > 0 {
+            let warning = state.log.note_bad(now, || self.lines.admit(reason));
+            drop(by_reason);
+            if let Some(StateWarning { skipped, remark }) = warning {
+                tracing::warn!(target: "distributed_actor", skipped, "the node is not ready: {reason}{remark}");
+            }
+        } else if state.log.note_good(now) {
+            state.kept_until = Some(later(now, RELAPSE_TIME));
+            drop(by_reason);
+            tracing::info!(target: "distributed_actor", "the node's outage is over: {reason}");
+        } else if state.log.is_settled() && state.kept_until.is_none_or(|until| now >= until) {
+            by_reason.remove(reason);
         }
-        outage.is_logged = true;
-        // A subscriber may ask for the node's health.
-        drop(by_reason);
-        tracing::warn!(target: "distributed_actor", "the node is not ready: {reason}");
     }
 }
