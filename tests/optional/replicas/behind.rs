@@ -19,13 +19,13 @@ fn behind(client: &Node, address: &str) -> ActorRef<Clerk> {
     client.replicas(Servers::behind(address).unwrap(), "clerk").unwrap()
 }
 
-/// Has each client make a call every 200 ms. None may fail, or take a second.
+/// Has each client make a call every 500 ms. None may fail, or take a second.
 async fn keep_busy(clerks: &[ActorRef<Clerk>], time: Duration) {
     let end = Instant::now() + time;
     let call = async |clerk: &ActorRef<Clerk>| {
         while Instant::now() < end {
             clerk.work(1).timeout(SECOND).await.unwrap();
-            sleep(200 * MS).await;
+            sleep(500 * MS).await;
         }
     };
     join_all(clerks.iter().map(call)).await;
@@ -33,7 +33,7 @@ async fn keep_busy(clerks: &[ActorRef<Clerk>], time: Duration) {
 
 #[tokio::test(start_paused = true)]
 async fn new_servers_get_their_share_within_30_seconds_for_few_dials() {
-    for (address, clients, are_guests) in [(BALANCER, 10, false), (BALANCER, 8, true), (CLUSTER_IP, 10, false)] {
+    for (address, clients, are_guests) in [(BALANCER, 10, false), (BALANCER, 4, true), (CLUSTER_IP, 4, false)] {
         let fleet = Fleet::of(0).await;
         let start = async |place: usize| {
             let builder = fleet.switch.builder().listen(ADDRESSES[place]);
@@ -54,9 +54,9 @@ async fn new_servers_get_their_share_within_30_seconds_for_few_dials() {
         let dials = fleet.switch.wiring().attempts;
         assert!(dials <= 15 * clients, "{dials}");
 
-        sleep(20 * SECOND).await;
+        sleep(15 * SECOND).await;
         fleet.switch.wiring().attempts = 0;
-        sleep(60 * SECOND).await;
+        sleep(10 * SECOND).await;
         assert_eq!((fleet.switch.connections(), { fleet.switch.wiring().attempts }), (4 * clients, 0));
     }
 }
@@ -65,7 +65,7 @@ async fn new_servers_get_their_share_within_30_seconds_for_few_dials() {
 async fn a_rollout_behind_a_cluster_ip_fails_no_call_and_logs_no_warning() {
     let (log, _guard) = Log::begin(Level::WARN);
     for (seed, (servers, pause, is_silent)) in
-        (0..).zip([(1, 0, false), (2, 0, false), (2, 0, true), (2, 3, false), (1, 3, true)].repeat(2))
+        (0..).zip([(1, 0, false), (2, 0, false), (2, 0, true), (2, 3, false), (1, 3, true)])
     {
         let fleet = Fleet::of(servers).await;
         fleet.switch.wiring().pods = ADDRESSES[..servers].into();

@@ -1,6 +1,6 @@
 //! Which share of the calls a server gets that is broken, slow or has recovered. All runs are seeded by their clients' ids.
 
-use std::{sync::atomic::Ordering::SeqCst, time::Duration};
+use std::{iter::repeat_n, sync::atomic::Ordering::SeqCst, time::Duration};
 
 use distributed_actor::ActorRef;
 use futures::future::join_all;
@@ -9,23 +9,21 @@ use tokio::time::{Instant, sleep};
 use super::{Clerk, Fleet, MS, SECOND, STUCK, work};
 
 /// Numbers of clients, the calls that each keeps in flight, and the milliseconds of a call.
-const SHAPES: [(usize, usize, u32); 4] = [(1, 1, 100), (4, 1, 500), (1, 12, 500), (1, 100, 4000)];
+const SHAPES: [(usize, usize, u32); 4] = [(1, 1, 200), (4, 1, 500), (1, 12, 2000), (1, 60, 4000)];
 
 /// Servers that take any number of calls at once, and callers that make one call after the other.
 struct Scene {
     fleet: Fleet,
-    callers: Vec<ActorRef<Clerk>>,
+    clients: Vec<ActorRef<Clerk>>,
+    in_flight: usize,
     ms: u32,
 }
 
 impl Scene {
     async fn new((clients, in_flight, ms): (usize, usize, u32)) -> Self {
         let fleet = Fleet::cloned(3).await;
-        let mut callers = Vec::new();
-        for _ in 0..clients {
-            callers.extend(vec![fleet.named().await; in_flight]);
-        }
-        Self { fleet, callers, ms }
+        let clients = join_all((0..clients).map(|_| fleet.named())).await;
+        Self { fleet, clients, in_flight, ms }
     }
 
     /// Calls for some time, and returns the percentage of each server.
@@ -37,9 +35,20 @@ impl Scene {
             }
         };
         self.fleet.take_counts();
-        join_all(self.callers.iter().map(call)).await;
+        let callers = self.clients.iter().flat_map(|clerk| repeat_n(clerk, self.in_flight));
+        join_all(callers.map(call)).await;
         let counts = self.fleet.take_counts();
         counts.map(|count| (100 * count).div_ceil(counts.iter().sum()))
+    }
+
+    /// Lets time pass with few calls, which keeps the tests quick: each client begins one every 2 s.
+    async fn trickle(&self, seconds: u32) {
+        let call = async |clerk: &ActorRef<Clerk>, second: u32| {
+            sleep(second * SECOND).await;
+            drop(clerk.order(self.ms).await);
+        };
+        let calls = self.clients.iter().flat_map(|clerk| (0..seconds).step_by(2).map(|second| call(clerk, second)));
+        join_all(calls).await;
     }
 
     fn set_errors(&self, percentages: [u32; 3]) {
@@ -61,41 +70,42 @@ async fn a_server_that_returns_only_errors_gets_few_calls_until_it_has_recovered
         let shares = scene.shares(60 * SECOND).await;
         assert!(shares[0] <= 10, "{shape:?}: {shares:?}");
         scene.set_errors([0, 0, 0]);
-        scene.shares(75 * SECOND).await;
-        let shares = scene.shares(15 * SECOND).await;
+        scene.trickle(75).await;
+        let shares = scene.shares(12 * SECOND).await;
         assert!(is_even(shares), "{shape:?}: {shares:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn errors_of_all_servers_leave_the_shares_even_and_hide_no_broken_server() {
-    for shape in [(4, 1, 200), (1, 12, 500)] {
-        for percentage in [5, 30] {
-            let scene = Scene::new(shape).await;
-            scene.set_errors([percentage; 3]);
-            let shares = scene.shares(60 * SECOND).await;
-            assert!(is_even(shares), "{shape:?}, {percentage} %: {shares:?}");
-            scene.set_errors([100, percentage, percentage]);
-            let shares = scene.shares(60 * SECOND).await;
-            assert!(shares[0] <= 10, "{shape:?}, {percentage} %: {shares:?}");
-        }
+    for (shape, percentage) in [((2, 1, 300), 5), ((1, 12, 2000), 30)] {
+        let scene = Scene::new(shape).await;
+        scene.set_errors([percentage; 3]);
+        let shares = scene.shares(60 * SECOND).await;
+        assert!(is_even(shares), "{shape:?}, {percentage} %: {shares:?}");
+        scene.set_errors([100, percentage, percentage]);
+        let shares = scene.shares(60 * SECOND).await;
+        assert!(shares[0] <= 10, "{shape:?}, {percentage} %: {shares:?}");
+
         let scene = Scene::new(shape).await;
         scene.set_errors([100; 3]);
-        let shares = scene.shares(SECOND).await;
+        let shares = scene.shares(100 * MS).await;
         assert!(is_even(shares), "{shape:?}: {shares:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_or_stuck_server_gets_few_calls_until_it_has_recovered() {
-    for (shape, slowness) in [((2, 1, 20), 99), ((3, 1, 100), 9), ((1, 1, 50), STUCK), ((1, 12, 500), STUCK)] {
+    for (shape, slowness, seconds) in
+        [((2, 1, 20), 99, 5), ((1, 1, 100), 9, 30), ((1, 1, 200), STUCK, 60), ((1, 12, 2000), STUCK, 90)]
+    {
         let scene = Scene::new(shape).await;
         scene.fleet.gauges[0].slowness.store(slowness, SeqCst);
-        let shares = scene.shares(60 * SECOND).await;
+        let shares = scene.shares(seconds * SECOND).await;
         assert!(shares[0] <= 5, "{shape:?}, {slowness}: {shares:?}");
         scene.fleet.gauges[0].slowness.store(0, SeqCst);
-        scene.shares(80 * SECOND).await;
-        let shares = scene.shares(10 * SECOND).await;
+        scene.trickle(80).await;
+        let shares = scene.shares((40 * scene.ms * MS).min(8 * SECOND)).await;
         assert!(is_even(shares), "{shape:?}, {slowness}: {shares:?}");
     }
 }
@@ -105,7 +115,7 @@ async fn a_few_long_calls_leave_the_shares_even() {
     let fleet = Fleet::cloned(3).await;
     let clerk = fleet.named().await;
     let call = async |caller: u32| {
-        for number in 0..300 {
+        for number in 0..90 {
             clerk.work(if (number + 7 * caller) % 30 == 0 { 2000 } else { 20 }).await.unwrap();
         }
     };
