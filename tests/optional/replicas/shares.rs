@@ -116,7 +116,7 @@ async fn a_few_long_calls_leave_the_shares_even() {
     let clerk = fleet.named().await;
     let call = async |caller: u32| {
         for number in 0..90 {
-            clerk.work(if (number + 7 * caller) % 30 == 0 { 2000 } else { 20 }).await.unwrap();
+            clerk.work(if (number + 7 * caller).is_multiple_of(30) { 2000 } else { 20 }).await.unwrap();
         }
     };
     join_all((0..10).map(call)).await;
