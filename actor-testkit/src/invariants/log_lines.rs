@@ -9,7 +9,7 @@ use std::{
 
 use tracing::{Event, Level, Metadata, Subscriber, span};
 
-/// Counts log lines of level `INFO` and above, except for those about nodes that start, join and depart.
+/// Counts log lines of level `INFO` and above, except for those about nodes that start, join, depart or find no server.
 ///
 /// It installs itself as the global subscriber of the process. If the test has already set one, nothing is counted.
 ///
@@ -72,8 +72,9 @@ struct Counting;
 
 impl Subscriber for Counting {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        // The lines about starts and members are no reaction to what a peer sends.
-        metadata.is_event() && metadata.target() != "distributed_actor::members" && *metadata.level() <= Level::INFO
+        // These lines are no reaction to what a peer sends.
+        let is_exempt = matches!(metadata.target(), "distributed_actor::members" | "distributed_actor::caller");
+        metadata.is_event() && !is_exempt && *metadata.level() <= Level::INFO
     }
 
     fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {

@@ -20,6 +20,8 @@ use crate::{
 };
 
 const TARGET: &str = "distributed_actor";
+/// The target of the lines about this node's own calls. The testkit does not count them as a reaction to a peer.
+const CALLER_TARGET: &str = "distributed_actor::caller";
 
 /// A shorter credential is no secret, and would be found in the words of any text.
 const SECRET_LENGTH_MIN: usize = 4;
@@ -72,6 +74,8 @@ pub(crate) struct FailureLog {
     refused: LogLimit,
     failed: LogLimit,
     no_server: LogLimit,
+    /// Admits the first timeout of a method in a minute, which gets no warning.
+    first_timeouts: LogLimit,
 }
 
 impl CallRecord {
@@ -251,6 +255,10 @@ impl<'a> Served<'a> {
     /// Writes a warning, once a minute for each kind of error.
     fn warn(self, method: &'static MethodInfo, has_begun: bool, error: &SystemError) {
         let log = &self.inner.failure_log;
+        // A single timeout may be only its caller's impatience.
+        if matches!(error, SystemError::Deadline { .. }) && log.first_timeouts.admit(method.name()).is_some() {
+            return;
+        }
         let limit = if has_begun { &log.failed } else { &log.refused };
         let is_rate_limit = error.retry_after().is_some();
         let Some(line) = limit.admit((ErrorType::of(error).name(), is_rate_limit)) else { return };
@@ -293,7 +301,7 @@ impl FailureLog {
         );
         if is_unseen && let Some(line) = self.no_server.admit(ErrorType::of(error).name()) {
             let error = OneLine(error);
-            tracing::warn!(target: TARGET, method = method.name(), %error, skipped = line.skipped, "a call has found no server");
+            tracing::warn!(target: CALLER_TARGET, method = method.name(), %error, skipped = line.skipped, "a call has found no server");
         }
     }
 }
