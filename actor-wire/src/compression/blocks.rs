@@ -10,6 +10,8 @@ use crate::message_buffer;
 
 /// The most plain bytes that a compressed block may have. This is part of the protocol.
 pub(super) const BLOCK_LENGTH_MAX: usize = 128 * 1024;
+/// A byte of LZ4 stands for at most this many plain ones.
+const GROWTH_MAX: usize = 255;
 /// A message has to lose at least one of this many parts. A smaller gain is not worth a copy on both nodes.
 const GAIN_PARTS: usize = 32;
 /// The most bytes that the two lengths before a block take.
@@ -136,31 +138,40 @@ pub fn plain_length(payload: &[u8]) -> Option<u64> {
 /// If a block is damaged, or if the blocks do not add up to the plain length.
 pub fn decompress(algorithm: Compression, payload: &[u8]) -> Result<Bytes, DecompressError> {
     let (claimed, mut rest) = take::<usize>(payload)?;
+    check_lengths(claimed, rest)?;
     let mut plain = message_buffer::with_capacity(claimed);
     while !rest.is_empty() {
         let ((plain_length, block), after) = take::<(usize, &[u8])>(rest)?;
         rest = after;
-        let start = plain.len();
-        if plain_length > claimed - start {
-            return Err(DecompressError::Longer { claimed });
-        }
         if block.len() == plain_length {
             plain.extend_from_slice(block);
             continue;
         }
-        let damaged = DecompressError::Block { claimed: plain_length };
-        if block.len() > plain_length || plain_length > BLOCK_LENGTH_MAX {
-            return Err(damaged);
-        }
+        let start = plain.len();
         plain.resize(start + plain_length, 0);
         if !algorithm.decompress(block, &mut plain[start..]) {
-            return Err(damaged);
+            return Err(DecompressError::Block { claimed: plain_length });
         }
     }
-    if plain.len() < claimed {
-        return Err(DecompressError::Shorter { claimed, length: plain.len() });
-    }
     Ok(message_buffer::filled(plain))
+}
+
+/// Checks that the blocks can have the `claimed` plain length, so that a mere claim costs neither memory nor time.
+fn check_lengths(claimed: usize, mut blocks: &[u8]) -> Result<(), DecompressError> {
+    let mut length = 0;
+    while !blocks.is_empty() {
+        let ((plain_length, block), rest) = take::<(usize, &[u8])>(blocks)?;
+        blocks = rest;
+        if plain_length > claimed - length {
+            return Err(DecompressError::Longer { claimed });
+        }
+        let compressed_max = BLOCK_LENGTH_MAX.min(block.len().saturating_mul(GROWTH_MAX));
+        if plain_length < block.len() || plain_length > compressed_max.max(block.len()) {
+            return Err(DecompressError::Block { claimed: plain_length });
+        }
+        length += plain_length;
+    }
+    if length < claimed { Err(DecompressError::Shorter { claimed, length }) } else { Ok(()) }
 }
 
 /// Reads a length or a block, and returns the rest.

@@ -2,7 +2,7 @@
 
 use actor_wire::{
     EncodeBuffer,
-    compression::{decompress, plain_length},
+    compression::{DecompressError, decompress, plain_length},
 };
 use distributed_actor::{Bytes, Compression};
 
@@ -82,4 +82,18 @@ fn a_damaged_message_fails_or_has_the_length_that_it_claims() {
         }
     }
     assert!(failures > 50, "{failures}");
+}
+
+#[test]
+fn a_length_that_the_blocks_cannot_have_is_refused_before_it_is_allocated() {
+    // No machine could allocate this much.
+    let claimed = usize::MAX;
+    let payload = [&[0xff; 9][..], &[1], &[1, 1, 7]].concat();
+    assert_eq!(decompress(Compression::Lz4, &payload), Err(DecompressError::Shorter { claimed, length: 1 }));
+    // One byte claims to be a block of 128 KiB.
+    let payload = [&[0xff; 9][..], &[1], &[0x80, 0x80, 8, 1, 7]].concat();
+    assert_eq!(decompress(Compression::Lz4, &payload), Err(DecompressError::Block { claimed: 128 * 1024 }));
+    // Zeros shrink the most.
+    let zeros = vec![0; 300_000];
+    assert!(decompress(Compression::Lz4, &compress(&zeros).unwrap()).unwrap() == zeros);
 }
