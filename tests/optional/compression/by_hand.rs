@@ -265,6 +265,7 @@ async fn a_reply_for_which_there_is_no_memory_is_refused_unread() {
     let (result, ()) = tokio::join!(archive.zeros(0).into_future(), scene.reply(true, &payload));
     let error = system(result);
     assert!(matches!(error, SystemError::ReplyTooLarge { length: 0x10_0000, .. }), "{error}");
+    assert!(error.to_string().contains("`inbound_bytes_per_node_max` of the caller's"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]
