@@ -9,10 +9,12 @@ use actor_testkit::Network;
 use actor_transport::protocol::feature;
 use axum::{body::Body, http::Request};
 use distributed_actor::{
-    ActorRef, Bytes, Context, Gateway, MemoryStore, Node, NodeBuilder, distributed_actor,
+    ActorRef, Bytes, Context, Gateway, MemoryStore, Node, NodeBuilder, QuicTransport, Streaming, distributed_actor,
     entities::Entities,
     intercept::{Ended, Intercepted, Rejection},
+    security::DevelopmentCa,
 };
+use futures::TryStreamExt as _;
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, copy},
@@ -232,4 +234,60 @@ async fn a_call_that_is_repeated_at_a_node_without_the_feature_is_plain() {
     }
     Traffic::of(&old).assert_above(calls * LENGTH);
     assert!(Traffic::of(&new).received < LENGTH / 2);
+}
+
+#[derive(Serialize, Deserialize)]
+struct Parcel {
+    archive: ActorRef<Archive>,
+    /// Makes the value need the encoding with names.
+    #[serde(flatten)]
+    labels: std::collections::BTreeMap<String, String>,
+}
+
+struct Office;
+
+#[distributed_actor]
+impl Office {
+    #[distributed]
+    fn send(&self, parcel: Parcel, more: Streaming<Parcel>) -> (Parcel, Streaming<Parcel>) {
+        (parcel, more)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn values_with_names_and_references_shrink_beside_a_stream() {
+    let scene = Scene::start().await;
+    let local = scene.server.spawn(Office);
+    let office: ActorRef<Office> = scene.client.resolve(local.id()).unwrap();
+    let labels = [("log".to_owned(), log(LENGTH))];
+    let parcel = || Parcel { archive: scene.client.spawn(Archive::default()), labels: labels.clone().into() };
+    let more = Streaming::new(futures::stream::iter([parcel(), parcel()]));
+    let (first, more) = office.send(parcel(), more).await.unwrap();
+    let mut parcels: Vec<_> = more.try_collect().await.unwrap();
+    parcels.push(first);
+    Traffic::of(&scene.client).assert_below(LENGTH);
+    assert_eq!(parcels.len(), 3);
+    for parcel in parcels {
+        assert!(parcel.labels == labels.clone().into());
+        assert_echo(&parcel.archive).await;
+    }
+}
+
+#[tokio::test]
+async fn long_and_short_messages_keep_their_order_over_quic() {
+    let ca = DevelopmentCa::new().unwrap();
+    let builder = |name| lz4(Node::builder()).transport(QuicTransport::new(ca.tls(name).unwrap()));
+    let server = start_server(builder("server").listen("quic://127.0.0.1:0")).await;
+    let client = builder("client").start().await.unwrap();
+    let archive: ActorRef<Archive> = client.lookup(server.address(), "archive").await.unwrap();
+    // The long ones take the streams for large messages, unless they shrink to one chunk.
+    let logs = [200_000, 10, 2000, 30_000, 200_000, 2000].map(|length| Bytes::from(log(length)));
+    for log in &logs {
+        archive.store(log.clone()).send().unwrap();
+    }
+    assert!(archive.take().await.unwrap() == logs);
+    assert!(archive.echo_all(logs.to_vec()).await.unwrap() == logs);
+    let items = archive.echo_items(Streaming::new(futures::stream::iter(logs.clone()))).await.unwrap();
+    assert!(items.try_collect::<Vec<_>>().await.unwrap() == logs);
+    Traffic::of(&client).assert_below(500_000);
 }
