@@ -95,6 +95,12 @@ impl Session {
         self.inbound.latest(id).is_some_and(|slot| matches!(slot.state, InboundState::Running) && !slot.cancelled)
     }
 
+    /// Returns `true` if this call [is wanted](Self::is_wanted), and there is no other call in either direction, and no cast of the peer.
+    #[doc(hidden)]
+    pub fn is_only_request(&mut self, key: InboundKey) -> bool {
+        self.is_wanted(key) && self.inbound.busy() == 1 && self.casts_in.held() == 0 && self.stats().calls_out == 0
+    }
+
     /// Returns the calls that the owner is processing, each with its actor.
     #[doc(hidden)]
     pub fn running_calls(&mut self) -> Vec<(InboundKey, u64)> {

@@ -28,7 +28,7 @@ use crate::{
 pub struct IncompleteRequests {
     /// The bytes that have arrived.
     pub received: u64,
-    /// The bytes that are still to come.
+    /// The bytes that are still to come, including those that decompressing will add.
     pub left: u64,
     /// Set if this is one call, and the peer has no other request on this node.
     pub deadline_if_alone: Option<Instant>,
@@ -334,14 +334,17 @@ impl Session {
     #[doc(hidden)]
     #[must_use]
     pub fn incomplete_requests(&self) -> Option<IncompleteRequests> {
-        let calls = self.inbound.incomplete().map(|(_, call)| (&call.assembly, Some(call.head.1)));
+        let calls =
+            self.inbound.incomplete().map(|(_, call)| (&call.assembly, growth(&call.head.0, call), Some(call.head.1)));
         let casts = self.wire.iter().flat_map(|stream| &stream.partial_casts).flatten();
         let is_alone = self.inbound.busy() == 1 && self.casts_in.held() == 0;
         let mut all = IncompleteRequests { received: 0, left: 0, deadline_if_alone: None };
-        for (assembly, deadline) in calls.chain(casts.map(|cast| (&cast.assembly, None))) {
+        for (assembly, growth, deadline) in
+            calls.chain(casts.map(|cast| (&cast.assembly, growth(&cast.head, cast), None)))
+        {
             if !assembly.is_discarded() {
                 all.received = all.received.saturating_add(assembly.received());
-                all.left = all.left.saturating_add(assembly.left());
+                all.left = all.left.saturating_add(assembly.left()).saturating_add(growth);
                 all.deadline_if_alone = if is_alone { deadline } else { None };
             }
         }
@@ -485,4 +488,9 @@ fn inbound_call(
 fn arrived_reply(ReplyHead { thrown, compression }: ReplyHead, body: Bytes) -> ArrivedReply {
     let body = if thrown { ReplyBody::Thrown(body) } else { ReplyBody::Value(body) };
     ArrivedReply { body, compression }
+}
+
+/// Returns how many bytes an incomplete request gains when it is decompressed. Its cost counts its plain length.
+fn growth<H>(request: &InboundCall, partial: &Partial<H>) -> u64 {
+    if request.compression.is_some() { partial.cost.saturating_sub(partial.assembly.total()) } else { 0 }
 }

@@ -248,7 +248,9 @@ async fn a_message_for_which_there_is_no_memory_is_refused_unread() {
     // This stream waits for a reader, and counts with its plain length.
     let payload = &zeros(600_000)[..];
     scene.send_compressed(LZ4, &Frame::Items { stream: 1, count: 1, needs_credit: false, total: None, payload }).await;
-    let error = scene.store(&zeros(600_000)).await.unwrap_err();
+    // The call waits for room for most of its time.
+    scene.begin_call(Request { remaining_ms: 1000, ..RawPeer::request(scene.archive.id(), 0, payload) }).await;
+    let error = scene.answer().await.unwrap_err();
     assert!(matches!(&error, SystemError::Overloaded { what } if what.contains("decompress")), "{error}");
 }
 

@@ -4,6 +4,7 @@ mod blocks;
 mod by_hand;
 mod messages;
 mod model;
+mod room;
 mod ways;
 
 use actor_testkit::Network;

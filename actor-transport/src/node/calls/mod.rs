@@ -3,6 +3,7 @@
 pub(crate) mod admission;
 pub(crate) mod any_value;
 pub(crate) mod arguments;
+mod arguments_room;
 pub(crate) mod begin;
 pub(crate) mod callee_versions;
 mod compression;

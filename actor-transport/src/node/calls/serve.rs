@@ -7,12 +7,13 @@ use actor_wire::{Instant, Terminated, compat::unknown_operation, now, sort_by};
 
 use super::{
     admission::{admit_call, admit_unknown},
+    arguments_room,
     begin::{CallTarget, CalledMethod, begin},
     failures::{CallRecord, report_dropped},
     operation::{NODE_INSTANCE, is_operation},
     reply::{InboundKind, NodeReply},
     reply_room,
-    serving::{ArrivedCall, PeerRequests},
+    serving::{ArrivedCall, CallWait, PeerRequests},
 };
 use crate::{
     node::{
@@ -161,24 +162,37 @@ impl ReaderTurn<'_> {
             return (operation.serve)(self.link, &body, &header, reply);
         }
         match read_header(self.link, arrived, remaining, ancestry.as_deref()) {
-            Ok(header) => {
-                self.run(ArrivedCall { instance, header, body, compression, reply, inline, admitted_as: None })
-            }
+            Ok(header) => self.run(ArrivedCall {
+                instance,
+                header,
+                body,
+                compression,
+                reply,
+                inline,
+                admitted_as: None,
+                has_waited_for_room: false,
+            }),
             Err(error) => reply.fail(error),
         }
     }
 
     /// Finds the actor and the method of a call, and runs it. The call waits if the peer has to send its version of the
-    /// method first, or if there is no room for its reply.
+    /// method first, or if there is no room for its plain arguments or for its reply.
     #[inline(always)]
     fn run(&mut self, mut call: ArrivedCall) {
         let Some(reader) = &mut self.reader else { return };
         let prepared = prepare(self.link, &mut reader.serving, &mut self.last, &mut call);
+        if call.compression.is_some()
+            && let (Ok(()), Some(callee)) = (&prepared, &self.last)
+            && let Some(wait) = arguments_room::wait(self.link, &call)
+        {
+            return reader.serving.wait_for_room(call, callee.info, CallWait::Arguments(wait));
+        }
         if !self.inner.reply_lengths.are_short(call.reply.method().hash)
             && let (Ok(()), Some(callee)) = (&prepared, &self.last)
             && let Some(wait) = reply_room::reserve(self.link, callee.types, &mut call)
         {
-            return reader.serving.wait_for_room(call, callee.info, wait);
+            return reader.serving.wait_for_room(call, callee.info, CallWait::Reply(wait));
         }
         let is_intercepted = self.inner.intercepting.is_used();
         match (prepared, &self.last) {
@@ -319,7 +333,20 @@ fn execute(link: &Arc<PeerLink>, reader: &mut Option<Box<ReaderState>>, callee: 
     // The closure takes the parts, because moving the call as a whole costs 1 % of its instructions.
     let ArrivedCall { instance, header, body, compression, reply, inline, .. } = call;
     run_users_code(link, reader, callee.info, key, is_slow, || {
-        begin(link, callee, ArrivedCall { instance, header, body, compression, reply, inline, admitted_as: None })
+        begin(
+            link,
+            callee,
+            ArrivedCall {
+                instance,
+                header,
+                body,
+                compression,
+                reply,
+                inline,
+                admitted_as: None,
+                has_waited_for_room: false,
+            },
+        )
     });
 }
 

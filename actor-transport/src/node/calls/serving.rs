@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, AnyLocal, Header, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
+use actor_core::{ActorId, AnyLocal, BoxFuture, Header, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
 use actor_wire::{Instant, compression::Compression, now};
 use bytes::Bytes;
 
@@ -40,17 +40,34 @@ pub(crate) struct PeerRequests {
     /// Methods that were compared with the peer's.
     checked: Vec<ComparedMethod>,
     versions: CallerVersions,
-    /// The call that waits for the peer's version of its method, or for room for its reply. Nothing after it is served before.
+    /// The call that waits for the peer's version of its method, or for room in memory. Nothing after it is served before.
     /// Boxed, because each connection has this field.
     pub(crate) waiting: Option<Box<ArrivedCall>>,
     /// Set while that call waits for room.
-    room_wait: Option<RoomWait>,
+    room_wait: Option<CallWait>,
     /// The index in `events` at which the latest read begins. `learn` has seen the events before it.
     learned: usize,
     /// The part of the node's memory that waiting requests take up, in bytes.
     held_back: u64,
     /// The number of events after which the replies so far are sent.
     pub(crate) half: Option<usize>,
+}
+
+/// The wait of a call for room in the node's memory.
+pub(super) enum CallWait {
+    /// For its compressed arguments in their plain form.
+    Arguments(BoxFuture<'static, ()>),
+    Reply(RoomWait),
+}
+
+impl CallWait {
+    /// Returns the memory that is counted for the call meanwhile, in bytes. Compressed arguments keep their room once they have it.
+    fn held_by(&self, call: &ArrivedCall) -> u64 {
+        match self {
+            Self::Arguments(_) => call.body.len() as u64,
+            Self::Reply(_) => call.arguments_length() as u64,
+        }
+    }
 }
 
 /// A method that the peer has in the same version, or in one that this node can read.
@@ -72,6 +89,8 @@ pub(crate) struct ArrivedCall {
     pub(crate) inline: bool,
     /// The method as which the hooks have admitted the call. They are not asked again after a wait for the peer's version of it.
     pub(crate) admitted_as: Option<&'static MethodInfo>,
+    /// `true` once the call has waited for room. It then does not wait for room for its arguments again.
+    pub(crate) has_waited_for_room: bool,
 }
 
 impl ArrivedCall {
@@ -124,16 +143,17 @@ impl PeerRequests {
         self.versions.is_waiting() || self.room_wait.is_some()
     }
 
-    /// Lets a call that the hooks have admitted as one of `method` wait for room for its reply.
+    /// Lets a call that the hooks have admitted as one of `method` wait for room.
     #[cold]
-    pub(super) fn wait_for_room(&mut self, mut call: ArrivedCall, method: &'static MethodInfo, wait: RoomWait) {
+    pub(super) fn wait_for_room(&mut self, mut call: ArrivedCall, method: &'static MethodInfo, wait: CallWait) {
         call.admitted_as = Some(method);
+        call.has_waited_for_room = true;
         call.inline = false;
         // Short arguments must not keep their read buffer alive, which is not counted.
         if call.body.len() < LONG_ARGUMENTS {
             call.body = Bytes::copy_from_slice(&call.body);
         }
-        let length = call.body.len() as u64;
+        let length = wait.held_by(&call);
         self.link.session.inbound.add(length);
         self.held_back += length;
         self.waiting = Some(Box::new(call));
@@ -148,17 +168,25 @@ impl PeerRequests {
 
     #[cold]
     fn poll_room(&mut self, cx: &mut Context<'_>) -> bool {
-        let room = match self.room_wait.as_mut().map(|wait| wait.as_mut().poll(cx)) {
-            Some(Poll::Ready(room)) => room,
-            // While memory is plentiful, the wait is only a precaution. That is not worth delaying other requests.
-            _ if self.link.session.outbound.is_plentiful() && self.holds_up_others() => Box::default(),
-            _ => return false,
+        let room = match &mut self.room_wait {
+            None => return false,
+            Some(CallWait::Arguments(wait)) => match wait.as_mut().poll(cx) {
+                Poll::Ready(()) => None,
+                Poll::Pending => return false,
+            },
+            Some(CallWait::Reply(wait)) => match wait.as_mut().poll(cx) {
+                Poll::Ready(room) => Some(room),
+                // While memory is plentiful, the wait is only a precaution. That is not worth delaying other requests.
+                _ if self.link.session.outbound.is_plentiful() && self.holds_up_others() => Some(Box::default()),
+                _ => return false,
+            },
         };
-        self.room_wait = None;
-        if let Some(call) = &mut self.waiting {
-            call.reply.room = Some(room);
+        if let Some(wait) = self.room_wait.take()
+            && let Some(call) = &mut self.waiting
+        {
+            call.reply.room = room;
             // Its arguments are counted when they are decoded.
-            let length = call.body.len() as u64;
+            let length = wait.held_by(call);
             self.link.session.inbound.give_back(length);
             self.held_back -= length;
             // The call arrives at its actor only now. This wait says nothing about that actor's load.

@@ -203,7 +203,8 @@ impl WaitingCall {
         if call.body.len() < LONG_ARGUMENTS {
             call.body = Bytes::copy_from_slice(&call.body);
         }
-        let length = call.body.len() as u64;
+        // Compressed arguments keep the room for their plain form.
+        let length = call.arguments_length() as u64;
         let share = link.session.inbound.clone();
         if !share.take(length) {
             let what = "the node is out of memory for calls that wait in interceptors \
