@@ -24,11 +24,9 @@ use crate::{
 /// this one. A reference that is sent in a message, or stored, has the list of that moment.
 ///
 /// ```
-/// # use distributed_actor::{ActorRef, Node, Servers, distributed_actor};
-/// # struct Catalog;
-/// # #[distributed_actor]
-/// # impl Catalog {}
-/// # fn example(node: Node) -> Result<(), Box<dyn std::error::Error>> {
+/// # use actor_core::{ActorRef, Callable};
+/// # use actor_transport::{Node, Servers};
+/// # fn example<Catalog: Callable<System = Node> + 'static>(node: Node) -> Result<(), Box<dyn std::error::Error>> {
 /// let servers = Servers::new(["tls://10.0.0.1:5301"])?;
 /// let catalog: ActorRef<Catalog> = node.replicas(&servers, "catalog")?;
 /// servers.set(["tls://10.0.0.1:5301", "tls://10.0.0.2:5301"])?;
