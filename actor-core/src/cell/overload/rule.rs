@@ -18,8 +18,9 @@ use crate::call::{header::Header, parts::CallParts};
 /// An overload lasts at least this long after a refusal. With short deadlines the queue is short, too, and often runs empty by
 /// chance. Each time, further calls would have to miss their deadlines to show that the overload goes on.
 const AFTER_REFUSAL: Duration = Duration::from_millis(400);
-/// The overload of an actor that is not behind ends this long after its last refusal, even if calls still wait.
-const AFTER_REFUSAL_MAX: Duration = Duration::from_secs(5);
+/// The overload of an actor that is not behind ends this long after its last refusal, even if calls still wait. It is longer
+/// than the usual period of metrics, so that they show it.
+const AFTER_REFUSAL_MAX: Duration = Duration::from_secs(15);
 /// An actor stays behind for two timeouts after a miss, and at least this long.
 const HOLD_MIN: Duration = Duration::from_secs(2);
 /// Each relapse doubles that time, up to this one. It applies at once after the miss of a follow-up, because each relapse then
