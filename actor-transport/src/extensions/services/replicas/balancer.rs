@@ -27,6 +27,8 @@ pub(super) struct Balancer {
     replies: u64,
     /// Where the search for the next message's server begins.
     turn: usize,
+    /// Where the search for the next call's server begins. A random place would favour the servers that follow poor ones.
+    start: usize,
     random: Random,
 }
 
@@ -63,6 +65,7 @@ impl Balancer {
             replies: 0,
             // Clients that send one message each must not all begin with the same server.
             turn: random.number() as usize,
+            start: random.number() as usize,
             random,
         }
     }
@@ -177,7 +180,7 @@ impl Balancer {
 
     fn cheapest(&mut self, fits: Fits<'_>) -> Option<Choice> {
         let count = self.servers.len();
-        let start = if count > COMPARED_MAX { self.random.number() as usize % count } else { 0 };
+        let start = if count > COMPARED_MAX { self.start % count } else { 0 };
         let mut best = None;
         let mut least = f32::INFINITY;
         let mut compared = 0;
@@ -200,6 +203,7 @@ impl Balancer {
                 best = Some(Choice { position, entry, is_poor });
             }
         }
+        self.start = best?.position + 1;
         best
     }
 
