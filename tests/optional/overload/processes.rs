@@ -2,38 +2,43 @@
 
 use std::time::Duration;
 
-use distributed_actor::{ActorRef, Bytes, Node, Outcome, SpawnOptions};
+use distributed_actor::{ActorRef, Bytes, Node, NodeBuilder, Outcome, SpawnOptions};
 use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::{
     Kind, SECOND, Service,
     large_messages::Files,
-    requests::{Shop, TOKEN, for_production},
+    requests::{Shop, for_production},
     traffic::offer,
 };
 use crate::other_process::{Other, serve_with};
 
 const PLACES: usize = 16;
 
-/// Serves as the backend of the tests below, which start it. Does nothing otherwise.
+/// Serves as the backend of the first test below, which starts it. Does nothing otherwise.
 #[test]
 fn the_backend() {
-    serve_with(for_production, |node| {
-        node.register("backend", &Kind::Cloned.spawn(node, PLACES).0).unwrap();
-        node.register("files", &node.spawn_cloned_with(Files::new(1), SpawnOptions::new().concurrency(PLACES)))
-            .unwrap();
+    serve_with(for_production, |node| node.register("backend", &Kind::Cloned.spawn(node, PLACES).0).unwrap());
+}
+
+/// Serves the second test. It has no `queue_time_max`, which would refuse calls on a busy machine.
+#[test]
+fn the_file_server() {
+    serve_with(NodeBuilder::guests, |node| {
+        let files = node.spawn_cloned_with(Files::new(1), SpawnOptions::new().concurrency(PLACES));
+        node.register("files", &files).unwrap();
     });
 }
 
-fn start_backend() -> Other {
-    Other::start_test("overload::processes::the_backend", "tcp://127.0.0.1:0", &[])
+fn start_server(server: &str) -> Other {
+    Other::start_test(&format!("overload::processes::{server}"), "tcp://127.0.0.1:0", &[])
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes 20 s of the real clock"]
 async fn two_calls_in_a_row_keep_their_goodput_between_real_processes() {
-    let other = start_backend();
+    let other = start_server("the_backend");
     let node = Node::builder().start().await.unwrap();
     let backend: ActorRef<dyn Service> = node.service(&other.address, "backend").unwrap();
     let shop = Shop::new(&backend, 2);
@@ -54,12 +59,12 @@ async fn two_calls_in_a_row_keep_their_goodput_between_real_processes() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "moves more than a gigabyte over real sockets"]
 async fn four_hundred_guests_fetch_and_upload_a_megabyte_each_over_tcp() {
-    let other = start_backend();
+    let other = start_server("the_file_server");
     let mut clients = Vec::new();
     for _ in 0..400 {
         let node = Node::builder().call_timeout(Duration::from_secs(60)).start().await.unwrap();
         let files: ActorRef<Files> = node.lookup(&other.address, "files").await.unwrap();
-        clients.push((node, ActorRef::with_credential(&files, TOKEN)));
+        clients.push((node, files));
     }
     let file = Bytes::from(vec![7; 1_000_000]);
     let fetches = clients.iter().map(async |(_, files)| {
