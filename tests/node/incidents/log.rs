@@ -48,8 +48,11 @@ fn each_kind_of_failure_has_a_warning_with_its_cause() {
         };
         office.with_token("greedy").work(0).await.unwrap_err();
         assert_warning(&["was refused", "Desk::work", "too many calls"]);
-        office.desk.work(1000).timeout(ms(200)).await.unwrap_err();
-        sleep(ms(10)).await;
+        for _ in 0..3 {
+            assert!(observer.warnings().is_empty());
+            office.desk.work(1000).timeout(ms(200)).await.unwrap_err();
+            sleep(ms(10)).await;
+        }
         assert_warning(&["has failed", "Desk::work", "no reply within"]);
         office.desk.crash().await.unwrap_err();
         assert_warning(&["has failed", "Desk::crash", "panicked: expected"]);

@@ -74,8 +74,8 @@ pub(crate) struct FailureLog {
     refused: LogLimit,
     failed: LogLimit,
     no_server: LogLimit,
-    /// Admits the first timeout of a method in a minute, which gets no warning.
-    first_timeouts: LogLimit,
+    /// Each admits one timeout of a method in a minute, which then gets no warning.
+    spared_timeouts: [LogLimit; 2],
 }
 
 impl CallRecord {
@@ -255,8 +255,9 @@ impl<'a> Served<'a> {
     /// Writes a warning, once a minute for each kind of error.
     fn warn(self, method: &'static MethodInfo, has_begun: bool, error: &SystemError) {
         let log = &self.inner.failure_log;
-        // A single timeout may be only its caller's impatience.
-        if matches!(error, SystemError::Deadline { .. }) && log.first_timeouts.admit(method.name()).is_some() {
+        // A timeout or two may be only a caller's impatience.
+        let spares = |limit: &LogLimit| limit.admit(method.name()).is_some();
+        if matches!(error, SystemError::Deadline { .. }) && log.spared_timeouts.iter().any(spares) {
             return;
         }
         let limit = if has_begun { &log.failed } else { &log.refused };
