@@ -10,6 +10,7 @@ import json
 import os
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 
@@ -45,6 +46,8 @@ def programs(examples: Path) -> dict[str, Path]:
     found = {file.stem: file for file in examples.glob("*.rs")}
     found |= {file.parent.name: file for file in examples.glob("*/main.rs")}
     found |= {file.parents[1].name: file for file in examples.glob("*/src/main.rs")}
+    manifest = tomllib.loads((examples.parent / "Cargo.toml").read_text())
+    found |= {entry["name"]: examples.parent / entry["path"] for entry in manifest.get("example", []) if "path" in entry}
     if len(found) < 29:
         sys.exit(f"{examples} has only {len(found)} examples")
     return found

@@ -1,6 +1,6 @@
 //! Serves the console's page with fixed answers, so that what it shows does not depend on timing.
 //!
-//! `snapshot.json` has answers that the console of `examples/console.rs` has given, by their paths. `/api/cluster` has
+//! `snapshot.json` has answers that the console of `examples/clusters/console.rs` has given, by their paths. `/api/cluster` has
 //! two, because the page computes rates from their difference. If the page needs a new field, run that example, and
 //! fetch the same paths again once it lists two stuck actors and a crash.
 

@@ -8,7 +8,7 @@ use distributed_actor::{
 use tokio::sync::oneshot;
 
 #[allow(dead_code, unreachable_pub, reason = "it is a program of its own")]
-#[path = "../../../examples/processes.rs"]
+#[path = "../../../examples/servers/processes.rs"]
 mod demo;
 
 thread_local! {

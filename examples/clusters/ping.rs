@@ -12,6 +12,7 @@
 //!
 //! and wait for Ctrl+C or `kill`. Without arguments, the program starts itself twice in this way.
 
+#[path = "../parent/mod.rs"]
 mod parent;
 
 use std::{error::Error, net::TcpListener, process::Stdio, time::Duration};

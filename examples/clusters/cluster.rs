@@ -8,6 +8,7 @@
 //! counts are lost, because state is not carried over. Meanwhile the program prints the members and the number of
 //! calls to standard error once a second. With the feature `console`, it also serves a page that shows all this.
 
+#[path = "../parent/mod.rs"]
 mod parent;
 
 use std::{

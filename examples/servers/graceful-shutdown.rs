@@ -5,6 +5,7 @@
 //! The program starts a server as a second process, calls it, and asks it to end during the call, as Kubernetes and
 //! systemd do with SIGTERM. The call is still answered, and the server saves its state.
 
+#[path = "../parent/mod.rs"]
 mod parent;
 
 use std::{error::Error, process::Stdio, time::Duration};

@@ -6,6 +6,7 @@
 //! The cluster runs only one queue at a time. The first process takes jobs from the queue and gives each one to the
 //! least busy worker. Then it stops the process that runs the queue. The other one takes over, and the jobs continue.
 
+#[path = "../parent/mod.rs"]
 mod parent;
 
 use std::{collections::BTreeSet, error::Error, process::Stdio, time::Duration};
