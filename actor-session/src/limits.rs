@@ -35,12 +35,17 @@ pub struct Limits {
     /// While nothing listens at a node's addresses, calls to its actors fail at once. So the pause does not grow there: it
     /// is 500 ms, or this limit, but at most 5 s. The members of a cluster dial each other at least every 500 ms, and
     /// `Node::connect` and `Node::lookup` dial whenever you call them.
+    ///
+    /// Where a refusal is slow, as on Windows, the first call waits for it, and later ones wait at most 100 ms. Over QUIC, a refusal
+    /// may take a second, and only a node on Linux hears it.
     pub backoff_min: Duration,
     /// Longest pause between attempts to reach a peer. Default: 5 s. Follows `backoff_min`.
     pub backoff_max: Duration,
     /// Maximum number of connections per listener. Default: 4,096.
     ///
     /// At the limit, a new connection displaces one that has not finished its handshake.
+    ///
+    /// The guests of `Node::accept` and `Pages` count as one more listener.
     pub connections_per_listener_max: usize,
     /// Maximum number of connections from one remote address or, with IPv6, from one /64 network. Default: 64.
     ///
@@ -62,6 +67,11 @@ pub struct Limits {
     /// to 16 MiB on a network that carries several mebibytes in a round trip. To fill an even larger one, set the limit on both
     /// nodes to three times the bytes that you keep in flight. On other networks, up to 8 MiB of that growth serve the other
     /// actors while the calls of some hold the half for calls.
+    ///
+    /// QUIC carries at most 28 MiB in a round trip, and TCP as much as the system's buffers hold. If the network's delay varies by
+    /// 60 ms or more, and by over half of its round trip, the sender takes that for a queue. Large messages may then use less than a
+    /// tenth of the bandwidth. A connection slower than about 8 KB/s is closed during a large message, unless you raise
+    /// `silence_max` and `write_stall_max`.
     pub inbound_bytes_max: u64,
     /// Maximum memory for data received from peers, on all connections together, in bytes. Default: 256 MiB. Follows four times
     /// `inbound_bytes_max` and `stream_bytes_max`.
@@ -75,9 +85,38 @@ pub struct Limits {
     /// With the default, a caller uses more than 1,024 places only for calls that pile up at a slow actor. A batch waits at its caller.
     ///
     /// The last places are kept for actors that have few calls in flight: one in 64, and at least 24 from a limit of 192 on.
+    ///
+    /// A call keeps its place, and the room for its arguments, until it is answered. That happens at its deadline at the latest,
+    /// unless it runs a `complete` method. `Node::health` reports it on both nodes when 256 such calls, or a quarter of the places,
+    /// have lost their callers.
+    ///
+    /// When calls pile up, the connection *widens*: it opens all places, and gives the other actors 8 MiB more for their arguments.
+    /// A *batch* is a set of calls that fill the connection within 100 ms. It widens the connection only if calls expire behind it,
+    /// or if it stands still for 250 ms while another request waits. With any value but the default, all places are always open.
+    ///
+    /// Calls that hang can still hold up others in these cases:
+    ///
+    /// - Calls to one actor keep their order. So if the calls of a hanging method hold 8 MiB of arguments, the other methods of that
+    ///   actor wait, too. At 200 calls a second and a deadline of 10 s, that takes arguments of 4 kB.
+    /// - Many stuck actors can use up the further 8 MiB. That room does not exist if you lower `inbound_bytes_max`.
+    /// - A batch for more than 40 actors takes all places. While it moves, later calls wait behind it.
+    ///
+    /// A connection that has widened can reach the callee's limits on memory. From about 130,000 calls of all peers on, the busiest
+    /// peers are refused. Replies that the network cannot carry in time fail with `ReplyTooLarge`, and a mailbox with
+    /// `Overflow::Reject` sees more calls at once. To avoid all that, set this limit to 1,024.
     pub calls_in_flight_max: u32,
     /// Maximum number of casts on a connection, in each direction, that the receiver has not taken from its buffer.
     /// *Announced.* Default: 1,024; at most 65,536.
+    ///
+    /// An actor that does not keep up holds up only its own messages:
+    ///
+    /// 1. Once 1,024 messages or 7 MiB from one connection wait for the actor, the sending node keeps further ones. Its calls to
+    ///    that actor wait behind them.
+    /// 2. Once the sending node keeps 65,536 messages or 48 MiB, further ones fail with `Overloaded`.
+    /// 3. If the connection is lost meanwhile, each waiting `cast` fails, and each waiting message of `send` becomes a dead letter.
+    ///
+    /// Messages to other actors are held up only in two cases. The slow actors of one connection together hold 65,536 messages or
+    /// 32 MiB, or the receiving node has used a quarter of its memory for inbound data.
     pub casts_in_flight_max: u32,
     /// Maximum number of methods whose names a connection remembers, in each direction. *Announced.* Default: 1,024;
     /// at most 65,536.
@@ -109,6 +148,10 @@ pub struct Limits {
     ///
     /// Beyond half of the limit, calls of methods with long replies wait before they run. Calls and casts to the nodes with the most
     /// waiting data fail with `Overloaded`, and replies to them are replaced by the error `ReplyTooLarge`.
+    ///
+    /// The node expects a reply to be as long as the method's recent ones. If a method is slow, or has had short replies, and then
+    /// returns more than 100 MB at once, some of its calls fail with `ReplyTooLarge`. Raise this limit for such a method, or return a
+    /// stream. A call stops waiting for room after three quarters of its time, and fails if there is still none.
     pub outbound_bytes_per_node_max: u64,
     /// Maximum number of actors of one peer that this node watches, and of actors of this node that one peer watches.
     /// Default: 65,536.
@@ -127,6 +170,11 @@ pub struct Limits {
     /// Maximum number of live actors on this node that all peers together have started. Default: 1,048,576.
     pub spawned_max: usize,
     /// Maximum number of actors on this node to which one peer holds references. Default: 65,536.
+    ///
+    /// A node that gets back a reference which it has passed on asks the actor's node to keep the actor alive. It may dial for this,
+    /// and needs the permission `hold`. The actor then ends up to a second later than otherwise. If the node is refused, or cannot
+    /// reach the actor's node for about an hour, the references stay until the nodes on their way disconnect. They keep the actor
+    /// alive, and count towards this limit.
     pub references_per_peer_max: usize,
     /// Maximum number of actors on this node to which peers hold references, for all peers together.
     /// Default: 1,048,576.
@@ -137,6 +185,8 @@ pub struct Limits {
 
     /// Maximum number of messages in an actor's mailbox, and of methods of a reentrant actor that interleave.
     /// Default: 1,024.
+    ///
+    /// Methods can send up to 16,777,216 more one-way messages to a full mailbox, so that two actors cannot block each other.
     pub mailbox_length_max: u32,
     /// Maximum time for which a call waits for its turn at an actor of this node. It then fails with `Overloaded`, and has not
     /// run. Default: unlimited.
@@ -145,6 +195,21 @@ pub struct Limits {
     /// if callers leave long before their deadlines. It also refuses the end of a long batch, and calls that wait for an actor's start.
     ///
     /// It does not apply to one-way messages, posts, live values, `urgent` calls, and calls that `when` has set aside.
+    ///
+    /// Without this limit, an actor refuses calls only after a *miss*: a call has waited for half of its time, and has then
+    /// missed its deadline. That means that its method has ended after the deadline, or that its caller has given up in the last
+    /// tenth of its time. The refusals end when no call is waiting, or two timeouts after the last miss. If the misses come back,
+    /// they go on for up to 30 s. So you need this limit in these cases:
+    ///
+    /// - A method and the way through the network together take more than half of the deadline.
+    /// - A method watches its deadline, and returns an error of its own just before it. Such a call never misses.
+    /// - The calls of one burst expire together, before any has missed. For remote callers, their outcome is `Unknown`.
+    ///
+    /// All callers of an actor share one queue. A client that sends more calls gets more replies, and calls with short deadlines are
+    /// refused first. An actor that has had a miss spares the later calls of a request, which only this limit refuses for their wait. If
+    /// those run out of time, the actor refuses first calls sooner, after as little as a sixteenth of their time.
+    ///
+    /// An actor system of your own has to mark its messages with `ResultHandler::is_one_way`, if they have a timeout.
     pub queue_time_max: Duration,
     /// Maximum number of links of one actor, including those that other actors have made. Default: 65,536.
     pub links_per_actor_max: u32,
@@ -180,6 +245,10 @@ pub struct Limits {
     /// A connection survives a frozen peer for the difference. To survive a network that loses all packets, set this on both
     /// nodes to twice the outage, plus `ping_interval`, plus 1 s: TCP doubles its pause after each lost packet. TCP also
     /// gives up by itself, on Linux after about 15 minutes.
+    ///
+    /// So the default covers an outage of 1.5 s, or of 3 s between Linux machines in a local network. An idle connection is pinged
+    /// less often, so an outage of over half a second may end it. The next call then connects again. A connection is not idle if
+    /// the program has made it, or if its node does not listen and its peer has references to that node's actors.
     pub silence_max: Duration,
     /// Maximum time without progress of a message. Default: 30 s. Follows `silence_max`.
     ///
@@ -194,6 +263,9 @@ pub struct Limits {
     pub write_stall_max: Duration,
     /// Time that a peer has to reconnect after its connection was lost. Until then, the actors that it holds references
     /// to stay alive. Default: 15 s.
+    ///
+    /// A node forgets a client that does not listen when its connection ends. It forgets a client that listens 15 s later, if it
+    /// has no reference to that client's actors.
     pub reconnect_time_max: Duration,
     /// Maximum time that a shutdown waits for accepted calls, messages and streams, and for peers to receive them.
     /// Default: 10 s.

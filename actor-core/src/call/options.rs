@@ -37,6 +37,9 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     /// A timeout above `Limits::call_deadline_max` (1 h) is shortened to that, and the node warns of it once. The actor's node
     /// shortens it to its own limit, too.
     ///
+    /// To find a stream, the first call of a method runs the `Deserialize` impls of its parameters, even if the call is local. It
+    /// makes no values, but unwinds through the impls. That poisons a lock which an impl holds while it reads.
+    ///
     #[doc = include_str!("../examples/timeout.md")]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.options.timeout = Some(timeout);

@@ -33,7 +33,8 @@ const UNREACHABLE: &str = "a reference to a standalone actor cannot be sent or s
 /// references are equal if their ids are equal. A reference is sent as its id, which the receiving system resolves.
 ///
 /// A reference keeps its actor alive. If the actor lives on another node, this is only true for a reference that came
-/// in a message (see [`ActorSystem::hold`]), and not for one that was made from an id alone.
+/// in a message (see [`ActorSystem::hold`]), and not for one that was made from an id alone. If a node passes on a
+/// reference to an actor of a third node, it includes that node's addresses only if it knows them.
 ///
 /// `A` may be a protocol, as in `ActorRef<dyn Greeter>`. References to actors that implement it convert with `.into()`:
 /// the id and the mailbox stay the same, and nothing is sent. `(&writer).into()` converts a reference to a protocol into

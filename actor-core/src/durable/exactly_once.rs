@@ -80,7 +80,8 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// with [`SystemError::BadReply`], and does not run again.
     ///
     /// # Cancel safety
-    /// If the future is dropped, the call is not sent again. It may have taken effect.
+    /// If the future is dropped, the call is not sent again. It may have taken effect. A queued call stays in its mailbox
+    /// until its deadline, because a repetition may come for its result.
     ///
     #[doc = include_str!("../examples/exactly_once.md")]
     pub fn exactly_once(self) -> ExactlyOnce<'a, M, A>

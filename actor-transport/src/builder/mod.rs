@@ -144,7 +144,8 @@ impl NodeBuilder {
     /// only its own addresses, but [`Node::address`] is the first listener's. [`Node::dismiss`] ends a guest's connection.
     ///
     /// # Limits
-    /// - A node that this one dials is never a guest, so two nodes cannot be each other's guests.
+    /// - A node that this one dials is not a guest on that connection. Two nodes with guests can still call each other: each dials
+    ///   a connection of its own, on which it is the other's guest. A callback is valid only on the connection that it came over.
     /// - This node reaches a guest by the references that it has passed, or by a [`lookup`](Node::lookup) or a
     ///   [`service`](Node::service) at its connection. A service that has other addresses, too, cannot send it references to
     ///   the actors of guests.
@@ -326,6 +327,20 @@ impl NodeBuilder {
     ///
     /// With `false`, every call goes through the mailbox, which is slower. No method then sees its caller's task-local
     /// values, blocks its caller's task, or pauses while its caller does not poll the call.
+    ///
+    /// This shortcut is what makes local calls fast. A method takes it if its earlier runs were short, its actor is idle, and the
+    /// caller is a task of the node's runtime that has used little of its stack. After an await, the method goes on in that task. The
+    /// node takes it over when other work waits for the actor, or within 20 ms. The method then differs in these cases:
+    ///
+    /// | case | difference |
+    /// |---|---|
+    /// | It reads a tokio task-local. | It may see its caller's value. |
+    /// | It becomes slow, or blocks. | Its caller may miss its deadline. Up to 65 calls take the shortcut before the runtime notices. A [`Dispatcher`](actor_core::Dispatcher) with a thread avoids that. |
+    /// | The caller keeps its call without polling it, as in a branch of `select!`. | The method may pause for up to 20 ms. |
+    /// | The caller is tokio's `unconstrained`. | The method has no budget either. If it loops without waiting, it holds up its caller beyond the deadline. |
+    ///
+    /// On a runtime with several threads, `main` is no task, and its calls never take the shortcut. While they are quick, `main` stays
+    /// awake for up to 25 µs to wait for each reply. If `main` makes many calls in a loop, move that loop into `tokio::spawn`.
     #[must_use]
     pub fn run_on_callers(mut self, is_allowed: bool) -> Self {
         self.node.settings.run_on_callers = is_allowed;
@@ -432,7 +447,7 @@ impl NodeBuilder {
     /// [`peer`](Admission::peer). Only `lookup` and `watch` pass unseen, so that a client can find the actor that it will call.
     ///
     /// The hook does not see calls within this node, which include those of its gateway. A stream is checked once, with
-    /// its call.
+    /// its call. If the connection has a [user](crate::Accept::user), the hook finds that in `call.metadata("user")`.
     ///
     /// ```
     /// # use actor_transport::Node;

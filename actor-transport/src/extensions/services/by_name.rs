@@ -85,6 +85,26 @@ impl Node {
     /// The reference keeps no actor alive. It does not equal a service with the same addresses. Keep it, or a clone: what
     /// it has learned of its servers ends with the last one.
     ///
+    /// # Retries
+    /// A call that a server refuses with `Overloaded` goes to another one within a budget: 10 retries, and one more for every 7 recent
+    /// calls. Beyond the budget, it goes only to a server that is answering, and has not been overloaded for 30 s. The call waits at
+    /// most a second for such a server. A call fails with `Unauthorized` if its next server has another user logged in than its first.
+    ///
+    /// # Poor servers
+    /// A client learns only from its own calls, and a method's own errors count, too. So it loses a few calls to a broken or stuck
+    /// server, and then about one a minute. A server that has recovered has its share again within 90 s. A client that calls less
+    /// often than every 2 s loses about one call in 30 to a stuck server, and needs that many to notice a recovery.
+    ///
+    /// One-way messages go around a server that has no room for them. A stuck actor first takes up to 1,024 of them.
+    ///
+    /// # Finding servers
+    /// - The first calls, and those after a pause, wait up to 200 ms for servers that are still being dialed.
+    /// - A call that finds no server dials again, and waits for the result. It fails at once if dials are frequent already, or take a
+    ///   second to fail.
+    /// - Servers that are down are dialed each second. A raised `Limits::backoff_min` or `backoff_max` slows all dials.
+    /// - The connection to a server that has left a host name or a list stays open.
+    /// - One IP address is one server, except with [`Servers::behind`](crate::Servers::behind). A web page cannot resolve host names.
+    ///
     /// # Errors
     /// Those of [`service`](Self::service).
     ///

@@ -61,6 +61,71 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 ///
 /// A peer of version 0.1.4 or earlier does not say whether there is a login. A connection to it that is in use is always shared.
 ///
+/// # Logins
+/// These rules apply if the server gives the connection a [user](crate::Accept::user), whether the client dials a closure or a URL.
+///
+/// A client has one login at a server, or at all addresses of one service or of replicas. It has no user at other nodes, such as the
+/// other members of that server's cluster. A lost connection does not end a login, as long as the same user comes back. These events do:
+///
+/// | event | the login's connections | its live values |
+/// |---|---|---|
+/// | The client calls [`log_out`](crate::Node::log_out). | are closed | end with `Unauthorized` |
+/// | A server refuses the login, for example after `dismiss_user`. | go on at other servers | end with `Unauthorized` |
+/// | A server names another user, for example because a cookie has changed. | are closed | go on as the next user |
+///
+/// Calls and messages that were not sent then fail with `Unauthorized`. Streams and calls in flight fail with `Network`. The outcome of
+/// such a call is `Unknown`, and `exactly_once` does not repeat it. A call that is made while no user is logged in belongs to the next
+/// login. The exception is a call that waits through an outage after a refusal: it still belongs to the refused user.
+///
+/// ## Refusals
+/// The closure reports a refused login with an `io::Error` of the kind `PermissionDenied`, by itself or in a `Box<dyn Error>`. An error
+/// of the operating system does not count as a refusal, and the node cannot look into other types, such as `anyhow::Error`. After a
+/// refusal, the waiting calls fail with `Unauthorized` at once. Each further call dials again, so do not retry in a loop.
+///
+/// ```
+/// # use std::io;
+/// # use actor_transport::Dial;
+/// use tokio::{io::{AsyncReadExt, AsyncWriteExt}, net::TcpStream};
+///
+/// fn dial(session: [u8; 32]) -> Dial {
+///     Dial::with(move || async move {
+///         let mut stream = TcpStream::connect("127.0.0.1:5302").await?;
+///         stream.write_all(&session).await?;
+///         match stream.read_u8().await? {
+///             1 => Ok(stream),
+///             _ => Err(io::Error::from(io::ErrorKind::PermissionDenied)),
+///         }
+///     })
+/// }
+/// ```
+///
+/// The statuses 401 and 403 of a WebSocket are refusals, too. They may come from a proxy. So a client that has never had a user at that
+/// URL goes on dialing while it has references or callbacks.
+///
+/// If only some replicas refuse a login, calls go to the others, and the client keeps dialing the refusing ones. So call `dismiss_user`
+/// on each server.
+///
+/// ## Without `log_out`
+/// **Call `log_out` whenever the user changes.** The rules below cover only some changes without it. For example, the node cannot tell
+/// users apart who have only a [value](crate::Accept::with) and no name.
+///
+/// The client cannot see when a cookie changes. If a call itself causes a dial, it runs as the user that this dial logs in. A call that
+/// has to wait through an outage belongs to the former user, and fails if another user comes back. So does a call that waits for a
+/// connection which you give to the node.
+///
+/// While the services of one `Dial` or URL exist, calls through a second one to the same server fail with `Unauthorized`, and entities
+/// are called as the first user. A task that awaits a call still holds its service, and a login by `lookup` or `connect` has no service
+/// to drop. If you drop all those services, and make one with the second `Dial` or URL, that replaces the login:
+///
+/// - The next call of an entity or a plain reference at that server dials the new `Dial` or URL, and waits for it. If the new login is
+///   refused, the call fails. The former login goes on if the new one leads to another server, or if you drop its services before it
+///   has logged in.
+/// - While the new `Dial` or URL cannot connect, entities fail, and **plain references go on as the former user.** Their calls cause
+///   further attempts, and wait for those only while the former login has no connection.
+/// - **Behind a load balancer, a new `Dial` may lead to another server, so call `log_out` for the former one.**
+/// - A URL is dialed for this only if it has the former one's host and port, or if it is a WebSocket that follows a `Dial`.
+/// - If you have called through both at the same time, the references and streams of the former login keep it until you call an entity.
+///
 #[cfg_attr(not(doctest), doc = include_str!("../../examples/dial.md"))]
 #[derive(Clone)]
 pub struct Dial {

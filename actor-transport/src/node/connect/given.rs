@@ -124,6 +124,10 @@ impl ConnectOver {
     ///
     /// This concerns only this node's end. If the line itself may stall, set it at both ends.
     ///
+    /// A node notices a restart at the other end by the greetings with which the new node tries to begin a session. It can
+    /// mistake a value for that, and end the session, if the value consists only of such greetings and a chunk of it takes
+    /// over a second.
+    ///
     /// A time of about 100 ms or less leaves no room for a ping. The future then fails with `BadLimits`.
     pub fn silence_max(mut self, time: Duration) -> Self {
         self.0.terms.silence_max = Some(time);
