@@ -467,7 +467,8 @@ pub use actor_transport::snapshot;
 /// [`spawn`](crate::standalone::spawn) works wherever `tokio::spawn` does, and returns an ordinary [`ActorRef`].
 ///
 /// The standalone actors of one runtime share a [`Node`] with the default settings, which does not listen. It starts with the
-/// first of them, and goes away with the last one. [`ActorRef::system`] returns it.
+/// first of them, and goes away at most 20 ms after the last one. [`ActorRef::system`] returns it. A program without a standalone
+/// actor of its own can spawn an empty one to get that node.
 ///
 /// # At the end of a program
 /// A runtime that ends drops its actors, as it drops its tasks, and does not wait for `#[on_stop]`. To wait for one actor, await

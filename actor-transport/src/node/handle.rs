@@ -87,6 +87,32 @@ impl Node {
     /// On a node that is already closed, the actor still runs for code that holds a reference to it, but cannot be
     /// looked up. To get [`SystemError::ShuttingDown`] instead, call [`spawn_on`](Self::spawn_on) with this node's id.
     ///
+    /// # Methods that await
+    /// They share tokio's cooperative budget with other work. If it is spent, they yield and go on soon. So await a tokio lock or
+    /// channel, or use its `try_` methods: `now_or_never` may find it pending although it is free.
+    ///
+    /// A one-way message runs in the `tracing` span of its sender, unless that sender is another method.
+    ///
+    /// # Methods that block
+    /// On a multi-threaded runtime, a watchdog thread notices a method that blocks, and moves the other work of its thread elsewhere.
+    /// The watchdog checks every 25 to 100 ms, and acts after a few checks. A [`Dispatcher`](actor_core::Dispatcher) with a thread
+    /// avoids that delay, and the first four of these limits:
+    ///
+    /// - Each method that blocks takes one of the runtime's threads, unless it uses `block_in_place`.
+    /// - A method that was short so far may [hold up its caller](crate::NodeBuilder::run_on_callers), and a subscriber to which it
+    ///   has just published.
+    /// - tokio keeps the task that a thread woke last on that thread. So if a method sends into a tokio channel and then blocks, it
+    ///   may hold up the receiver. Report progress with a `Publisher` or a message instead.
+    /// - tokio also keeps a task that has yielded on its thread. So a method that blocks can hold up one that has just yielded there.
+    /// - A `Deserialize` impl, an `admit` hook or the `Clone` of a cloned server holds up all calls on its connection if it blocks.
+    ///   The `Drop` of a clone holds up its reply.
+    /// - The watchdog sleeps while no node has a connection, and none of their tasks runs. It does not notice then if one of your own
+    ///   tasks blocks a thread.
+    ///
+    /// # The end of the runtime
+    /// If the node's runtime is dropped, actors with running or queued work end. An idle actor ends when it is called or stopped, or
+    /// with its node. A caller on another thread fails at once, with `Deadline` if its method still blocks a thread.
+    ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/spawn.md"))]
     #[must_use = "an actor ends when the last reference to it is dropped; `retain` keeps it without one"]
     pub fn spawn<A: DistributedActor<System = Self>>(&self, actor: A) -> ActorRef<A> {
@@ -434,6 +460,26 @@ impl Node {
     /// stream.
     ///
     /// In a method or hook of one of the node's actors, this begins the shutdown and returns at once.
+    ///
+    /// # Rare cases
+    /// - **New calls** are refused as soon as the last messages to the node's services have arrived. A client that has ever sent
+    ///   messages to a service or an entity may have more of them queued behind its calls. If it falls silent while it is making
+    ///   calls, the node waits until its connection ends.
+    /// - **Accepted work** includes the messages that it sends on, through a chain of at least 32 actors. Inputs stop, but a single
+    ///   timer or future still delivers while a delegated reply is pending.
+    /// - **Stop hooks** begin with those of actors that have lost their last reference. The hooks of children run side by side.
+    ///   Unsupervised actors without a hook serve calls and messages until all hooks have ended. If an actor is still running a
+    ///   one-way message, a local call or a `complete` method, only `#[on_stop(always)]` runs, up to its first await.
+    /// - **Actors that hooks spawn** are stopped in up to eight rounds, which share twice `hook_time_max`. So a hook can be cut short
+    ///   if the program keeps spawning actors, or if stuck actors have used up that time.
+    /// - **Confirmations** get the rest of the drain time, and at least 1 s after the hooks. The node connects to peers if it has to.
+    /// - **Watchers** get `Stopped` also if their watch or link was under way when the shutdown began. They get `NodeLost` for a watch
+    ///   that arrives after the goodbye, after `close`, and for an actor that blocks its thread for more than a second.
+    /// - **After the goodbye,** the node reads on for the rest of the drain time, and at least 1 s. That ends early when no peer has
+    ///   sent anything for 1 s. A peer gets no further second if it has sent no one-way message on its connection, and has owed its
+    ///   confirmation for 1 s. Later messages are lost without a report. That can happen if the network delays the goodbye and a
+    ///   message by a second in all, or if an actor that blocks its thread uses up that second.
+    /// - **The threads of a cluster member** end when the last clone of the node is dropped.
     ///
     /// # Cancel safety
     /// If the future is dropped, the shutdown goes on in a task. Call this again to wait for it, or [`close`](Self::close) to
