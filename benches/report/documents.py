@@ -5,7 +5,7 @@ import re
 import statistics
 
 from . import chart, grid, load_chart, markdown, speed_chart
-from .tables import ROOT, TABLES, Data, Failure
+from .tables import OUTSIDE_MANUAL, ROOT, TABLES, Data, Failure
 
 DOCUMENTS = ["README.md", "docs/benchmarks.md"]
 BLOCK = re.compile(r"<!-- ([\w-]+): begin -->.*?<!-- \1: end -->", re.DOTALL)
@@ -28,7 +28,7 @@ def check() -> None:
     ]
     if differences:
         raise Failure("\n".join([*differences, "the documents differ from the data files: run `benches/figures write`"]))
-    print(f"all {len(TABLES)} tables of figures equal their data files")
+    print(f"all {len(TABLES) - len(OUTSIDE_MANUAL)} tables of figures in the documents equal their data files")
 
 
 def generated() -> dict[str, str]:
@@ -48,7 +48,7 @@ def generated() -> dict[str, str]:
             raise Failure(f"{path}: this line is outside of a generated block: {stray[0]}")
         placed |= names
         files[path] = BLOCK.sub(lambda old: f"<!-- {old[1]}: begin -->\n\n{blocks[old[1]]}\n\n<!-- {old[1]}: end -->", text)
-    if missing := blocks.keys() - placed:
+    if missing := blocks.keys() - placed - set(OUTSIDE_MANUAL):
         raise Failure(f"no document has the marks for {', '.join(sorted(missing))}")
     spreads = {"Local calls": grid.spread(TABLES["grid"]), "Remote calls": grid.spread(TABLES["remote-grid"])}
     return files | {

@@ -151,4 +151,5 @@ BY_HAND: list[str] = DEFINITIONS["by_hand"]
 NO_WINNER: list[str] = DEFINITIONS["no_winner"]
 EXACT_UNITS: list[str] = DEFINITIONS["exact_units"]
 TABLES = {name: read_table(name, fields) for name, fields in DEFINITIONS["tables"].items()}
+OUTSIDE_MANUAL = DEFINITIONS["outside_manual"]
 NO_WINNER.extend(row.id for name in DEFINITIONS["no_contest"] for row in TABLES[name].rows)

@@ -59,6 +59,12 @@ class Figures(unittest.TestCase):
         self.replace("README.md", "<!-- summary: end -->", "")
         self.figures("check", fails_with="summary: begin")
 
+    def test_a_table_needs_no_marks_only_if_it_is_listed_as_outside_the_manual(self):
+        self.figures("check")
+        self.assertIn("| Savina benchmark (seconds; less is better) |", self.figures("show", "savina"))
+        self.replace("benches/tables.toml", '"savina", "scale"', '"scale"')
+        self.figures("check", fails_with="no document has the marks for savina")
+
     def test_a_new_table_shows_the_median_and_the_best(self):
         self.add_table(r"printf 'new-a\tother\t7\nnew-a\tdistributed-actor\t%s.55\n' $((10 ** ROUND))")
         self.figures("check", fails_with="the table new")
@@ -96,10 +102,10 @@ class Figures(unittest.TestCase):
         self.assertIn("| A | 1 |\n| B | 0.500 |", (self.root / "docs/benchmarks.md").read_text())
 
     def test_a_table_from_another_machine_names_it(self):
-        self.replace("benches/data/streams.json", '"machine": "', '"machine": "an abacus and ')
+        self.replace("benches/data/waiting.json", '"machine": "', '"machine": "an abacus and ')
         self.figures("write")
-        streams = (self.root / "docs/benchmarks.md").read_text().split("<!-- streams: ")[1]
-        self.assertIn("on an abacus", streams)
+        waiting = (self.root / "docs/benchmarks.md").read_text().split("<!-- waiting: ")[1]
+        self.assertIn("on an abacus", waiting)
 
     def test_a_row_whose_winner_depends_on_the_machine_has_none(self):
         self.add_table(r"printf 'new-a\tdistributed-actor\t1\nnew-a\tx\t2\n'")
