@@ -95,6 +95,8 @@ impl<S> SupervisorBuilder<S> {
     ///
     /// Without this they cannot, even with a reference. `NodeBuilder::authorize` still decides which peer may do what.
     /// Each supervisor below this one has to be opened separately.
+    ///
+    /// The node's hooks see the supervisor's methods with the prefix `actor_supervision::Supervisor::`.
     #[must_use]
     pub fn open_to_peers(mut self) -> Self {
         self.is_open_to_peers = true;

@@ -103,7 +103,12 @@ impl<S> Child<S> {
     ///   messages to later ones. The same holds under `#[on_stop]`, because later siblings stop first.
     /// - If a child with `#[on_start]` crashes, its restart waits for those of the earlier siblings that it refers to.
     /// - If a sibling is stopped and not restarted, its reference ends. If you start it again later,
-    ///   [restart](crate::Tree::restart_child) the children that refer to it.
+    ///   [restart](crate::Tree::restart_child) the children that refer to it. A child that restarts meanwhile gets the ended reference.
+    /// - If a sibling crashes just while the child starts, the child's call of it can wait until its deadline.
+    /// - If the supervisor stops a child that waits for a sibling which is down, that call fails as not executed. This does not
+    ///   cover calls from a spawned task, or through another node or a service.
+    /// - A sibling on another node has to come earlier. Use `RestForOne` to restart the wired child with it.
+    /// - The function cannot ask for a supervisor, an actor group, or the children of another supervisor.
     ///
     /// # Examples
     /// ```

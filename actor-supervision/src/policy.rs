@@ -80,6 +80,15 @@ pub enum Queued {
 }
 
 /// Limits how long a child may take to stop.
+///
+/// In `Node::shutdown`, all children of a supervisor together have `Limits::hook_time_max`.
+///
+/// The time does not limit the actors that a child has started with `ctx.spawn`. `Tree::stop` and a restart wait up to 9 s for those
+/// that end with the child, and never cancel them. After the child's own time, they wait only for hooks. In a shutdown, the node waits
+/// for these actors, and the supervisor does not. The time of a supervised pool does cover the actors that its workers have started.
+///
+/// A child that blocks its thread cannot be cancelled, so the supervisor goes on without it after another second. If that child is to
+/// be restarted, and still blocks after 10 s, the restart counts as a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Shutdown {

@@ -26,6 +26,7 @@ pages! {
 }
 
 /// Examples of items in crates that the facade depends on. They cannot run there.
+#[doc = include_str!("../../actor-cluster/src/registry/with_tree.md")]
 #[doc = include_str!("../../actor-gateway/src/example.md")]
 #[doc = include_str!("../../actor-gateway/src/outgoing/service.md")]
 #[doc = include_str!("../../actor-wire/src/examples/via.md")]

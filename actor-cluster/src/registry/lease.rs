@@ -151,6 +151,8 @@ impl Registry {
     /// than that to end, or if the host's process was suspended.
     ///
     /// `make` must not block. The returned offer counts as a handle of the node.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("with_tree.md"))]
     pub fn singleton_in<A: DistributedActor<System = Node>>(
         &self,
         store: impl StateStore,

@@ -54,6 +54,11 @@ impl Registry {
     /// cluster, and has to be the same everywhere: more than half of them have to agree before `make` is called. No
     /// `size` suits a cluster that grows to twice its nodes or more, so use `singleton_in` there.
     ///
+    /// Votes are renewed each second. The host counts a vote for 4.5 s, but the voter supports no other host for 6 s. So an old host
+    /// stops before a new one can start. A node that has just started may have voted before a restart, so it waits 6 s before it votes.
+    ///
+    /// For [`Node::health`], a node counts as the host once its actor has lived for half a second. A start that fails later is not listed.
+    ///
     /// ```
     /// # use distributed_actor::{Node, cluster::Registry, distributed_actor};
     /// # struct Scheduler;

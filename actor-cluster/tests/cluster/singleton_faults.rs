@@ -263,7 +263,7 @@ impl Drop for Mailer {
     }
 }
 
-/// The recipe of `docs/clusters.md`.
+/// The recipe in the documentation of `Registry::singleton_in`.
 struct Office {
     mailers: Arc<Mailers>,
     tree: Option<Tree<Node>>,

@@ -15,6 +15,15 @@ impl Node {
     /// Problems that keep the node from being [ready](Self::is_ready) come first. The probes of the gateway and the
     /// console, the console's page and the metric `actor.node.problems` show this list. The call never waits.
     ///
+    /// - An idle store is checked every 3 s. A store that fails to load 8 entities in a row also counts as down, for 10 s or until it
+    ///   loads one. Locked rows do not count.
+    /// - A shared store is listed for 10 minutes after a node outside the cluster has taken over one of this node's loaded entities.
+    /// - A post that has run without a result is listed as failing for 10 minutes, because its reply method was left out.
+    /// - A dead member is listed for an hour, or until a node with its name or address joins.
+    /// - The node looks for unclaimed states at its start, and every hour. If you no longer need them, host their type once more, and
+    ///   delete its entities.
+    /// - An actor also counts as overloaded while `Limits::queue_time_max` or its overflow policy refuses calls.
+    ///
     /// ```
     /// # async fn example(node: actor_transport::Node) {
     /// for problem in node.health() {

@@ -56,6 +56,9 @@ impl Node {
     /// A snapshot also turns on what is recorded only while a tool is watching, for one minute: errors that methods
     /// return, and which actors call which others.
     ///
+    /// Every call is counted, also one that is refused. A local message that fails counts only as a dead letter, and a request that a
+    /// gateway refuses itself only among its refusals. For short local methods, only a sample of the calls is timed.
+    ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/snapshot.md"))]
     #[must_use]
     pub fn snapshot(&self, request: &SnapshotRequest) -> NodeSnapshot {

@@ -1,6 +1,8 @@
 //! Shows an operator the calls that fail on this node: in its counts, its spans and its log.
 //!
 //! A cell counts a call and opens its span when the method begins. A call that fails earlier gets both here.
+//!
+//! Each kind of error has at most one warning a minute. A line leaves out the credential that a refusal quotes.
 
 use std::{fmt, sync::Arc, time::Duration};
 
