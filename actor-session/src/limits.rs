@@ -196,18 +196,22 @@ pub struct Limits {
     ///
     /// It does not apply to one-way messages, posts, live values, `urgent` calls, and calls that `when` has set aside.
     ///
-    /// Without this limit, an actor refuses calls only after a *miss*: a call has waited for half of its time, and has then
+    /// Without this limit, an actor counts as overloaded only after a *miss*: a call has waited for half of its time, and has then
     /// missed its deadline. That means that its method has ended after the deadline, or that its caller has given up in the last
     /// tenth of its time. The refusals end when no call is waiting, or two timeouts after the last miss. If the misses come back,
-    /// they go on for up to 30 s. So you need this limit in these cases:
+    /// the refusals go on for up to 30 s.
+    ///
+    /// That rule does not protect the actor in these cases, so set this limit:
     ///
     /// - A method and the way through the network together take more than half of the deadline.
     /// - A method watches its deadline, and returns an error of its own just before it. Such a call never misses.
     /// - The calls of one burst expire together, before any has missed. For remote callers, their outcome is `Unknown`.
     ///
     /// All callers of an actor share one queue. A client that sends more calls gets more replies, and calls with short deadlines are
-    /// refused first. An actor that has had a miss spares the later calls of a request, which only this limit refuses for their wait. If
-    /// those run out of time, the actor refuses first calls sooner, after as little as a sixteenth of their time.
+    /// refused first.
+    ///
+    /// If a method calls the same actor several times, an overloaded actor refuses only the first of these calls. If the later ones
+    /// run out of time, it refuses first calls sooner, after as little as a sixteenth of their time. This limit applies to all of them.
     ///
     /// An actor system of your own has to mark its messages with `ResultHandler::is_one_way`, if they have a timeout.
     pub queue_time_max: Duration,

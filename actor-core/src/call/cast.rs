@@ -95,9 +95,11 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// `Ok` means that the message was accepted. If it fails later, it becomes a dead letter.
     ///
     /// # Errors
-    /// [`SystemError::Overloaded`] if the actor's mailbox is full. Inside a method of an actor, messages are accepted
-    /// beyond that: see [`Cast`]. So are all messages to a supervised actor, an entity, or an actor with a dispatcher or
-    /// `local_only`, unless that is a pool or has an [`Overflow`](crate::Overflow) policy.
+    /// [`SystemError::Overloaded`] if the actor's mailbox is full. A full mailbox still accepts the message in two cases:
+    ///
+    /// - The sender is a method of an actor: see [`Cast`].
+    /// - The receiver is supervised, is an entity, has a dispatcher, or was spawned with `local_only`. Even then, a pool refuses
+    ///   the message, and an actor with an [`Overflow`](crate::Overflow) policy applies that policy.
     ///
     /// A message to another node is refused if too much waits for the connection.
     ///
