@@ -23,7 +23,7 @@ const RING: usize = 100;
 /// Notified when the message in the ring has made its last hop.
 static ARRIVED: Notify = Notify::const_new();
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Subject {
     sum: u64,
     next: Option<ActorRef<Subject>>,
@@ -178,6 +178,8 @@ async fn run(row: String, operations: u64) {
         "count-remote-waiting" => remote!(64, |actor| actor.add_async(1, true)),
         "count-remote-order" => remote!(64, |actor| actor.order(order())),
         "count-remote-named" => remote!(64, |actor| actor.named(Named { order: order() })),
+        "count-remote-cloned" => cloned(&node, 1, operations).await,
+        "count-remote-cloned-64" => cloned(&node, 64, operations).await,
         "count-remote-service" => by_name(|client, all| client.service(all, "subject"), &node, operations).await,
         "count-remote-replicas" => by_name(|client, all| client.replicas(all, "subject"), &node, operations).await,
         "count-remote-intercepted" => intercepted(Side::Server, 1, operations).await,
@@ -215,6 +217,23 @@ async fn intercepted(side: Side, callers: u64, calls: u64) {
                 actor.add(1).await.unwrap();
             }
             assert_eq!(actor.add(0).await.unwrap(), calls / callers);
+        });
+    }
+    tasks.join_all().await;
+}
+
+/// Calls one cloned server from another node. Each caller has a task of its own.
+async fn cloned(server: &Node, callers: u64, calls: u64) {
+    server.register("subject", &server.spawn_cloned(Subject::default())).unwrap();
+    let client = Node::builder().start().await.unwrap();
+    let actor: ActorRef<Subject> = client.lookup(server.address(), "subject").await.unwrap();
+    let mut tasks = JoinSet::new();
+    for _ in 0..callers {
+        let actor = actor.clone();
+        tasks.spawn(async move {
+            for _ in 0..calls / callers {
+                assert_eq!(actor.add_async(1, false).await.unwrap(), 1);
+            }
         });
     }
     tasks.join_all().await;
