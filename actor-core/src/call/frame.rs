@@ -89,6 +89,8 @@ pub(crate) struct MethodFrame {
     pub(crate) kind: MethodKind,
     /// `true` if one of the actor's own inputs has made the call.
     pub(crate) is_input: bool,
+    /// `true` if the method runs on a clone of its server, beside any number of others.
+    pub(crate) is_on_clone: bool,
     /// `None` for a plain message, and for a `fn` that cannot see it.
     pub(crate) header: Option<Header>,
     /// Created when it is needed, as when the method calls another actor. Most methods do not.
@@ -104,7 +106,7 @@ pub(crate) trait OpensScope: Named {
 impl MethodFrame {
     #[inline(always)]
     pub(crate) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
-        Self { method, kind, is_input: false, header: None, scope: OnceCell::new() }
+        Self { method, kind, is_input: false, is_on_clone: false, header: None, scope: OnceCell::new() }
     }
 
     /// Returns the scope of the caller.

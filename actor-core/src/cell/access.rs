@@ -74,8 +74,6 @@ thread_local! {
 pub(crate) struct Held<S: ActorSystem>(Option<Box<CellState<S>>>);
 
 impl<S: ActorSystem> Held<S> {
-    pub(crate) const EMPTY: Self = Self(None);
-
     #[inline]
     pub(crate) fn new(state: Box<CellState<S>>) -> Self {
         Self(Some(state))
@@ -85,11 +83,6 @@ impl<S: ActorSystem> Held<S> {
     pub(crate) fn actor(&mut self) -> &mut dyn AnyActor<S> {
         let Some(state) = &mut self.0 else { no_state() };
         &mut *state.actor
-    }
-
-    /// Returns the state, instead of leaving it to [`Returning`].
-    pub(crate) fn into_state(mut self) -> Option<Box<CellState<S>>> {
-        self.0.take()
     }
 }
 

@@ -433,11 +433,11 @@ impl<S: ActorSystem> ActorCell<S> {
         self.begin_async(state, job, &mut NextMessage(self.actor_type), runner)
     }
 
-    /// Runs or begins a boxed job, in the way that its kind needs. Drops it if it has expired or was cancelled.
+    /// Runs or begins a boxed job, in the way that its kind needs.
     fn run_queued(
         self: &Arc<Self>,
-        mut state: Box<CellState<S>>,
-        mut queued: Box<Job<S>>,
+        state: Box<CellState<S>>,
+        queued: Box<Job<S>>,
         estimate: Estimate,
         runner: Runner<'_>,
         time: Option<Instant>,
@@ -447,20 +447,33 @@ impl<S: ActorSystem> ActorCell<S> {
             let jobs_max = self.turn_length_max() / SHORT_TO_LONG;
             return interleave(self, state, queued.into(), jobs_max);
         }
+        self.run_alone(state, queued, &mut RunningJob::new(method, kind), estimate, runner, time)
+    }
+
+    /// Runs or begins a boxed job that has `state` to itself, as `job`. Drops it if it has expired or was cancelled.
+    pub(super) fn run_alone(
+        &self,
+        mut state: Box<CellState<S>>,
+        mut queued: Box<Job<S>>,
+        job: &mut RunningJob,
+        estimate: Estimate,
+        runner: Runner<'_>,
+        time: Option<Instant>,
+    ) -> Ran<S> {
+        let JobHead { method, kind, .. } = queued.head;
         // A call that may wait is measured the first time, whatever other actors know.
         let mode = if kind == MethodKind::Sync { self.mode_of(method, estimate) } else { estimate.mode };
-        let mut job = RunningJob::new(method, kind);
         if !job.begin_queued(self, &mut queued.head, mode.measured(), time) {
             drop_safely(queued);
             return Ok((state, JobEnd::Done));
         }
         if kind == MethodKind::Async {
             return match Invoking::of(self, queued) {
-                Ok(mut invoking) => self.begin_async(state, &mut job, &mut invoking, runner),
-                Err(queued) => self.begin_async(state, &mut job, &mut Some(queued), runner),
+                Ok(mut invoking) => self.begin_async(state, job, &mut invoking, runner),
+                Err(queued) => self.begin_async(state, job, &mut Some(queued), runner),
             };
         }
-        let Err(error) = self.run_sync(&mut state, method, Some(&mut job), |actor| queued.work.run(actor)) else {
+        let Err(error) = self.run_sync(&mut state, method, Some(job), |actor| queued.work.run(actor)) else {
             return Ok((state, JobEnd::Done));
         };
         job.report(self, *error);

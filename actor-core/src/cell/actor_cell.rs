@@ -11,12 +11,14 @@ use actor_wire::{drop_safely, runtime::EnterGuard};
 
 use super::{
     ActorType, CellState, Envelope, StateOwner,
+    clones::Clones,
     final_state::{FinalState, KeptId},
     input_calls::InputCalls,
     mailbox::Mailbox,
     plain_ends::PlainEnd,
     references::References,
     resigned::resign,
+    spawning::CellTask,
     task::{ActorTask, Rest},
 };
 use crate::{
@@ -262,6 +264,12 @@ impl<S: ActorSystem> ActorCell<S> {
         self.rare.as_ref().is_some_and(|rare| rare.options.is_local_only)
     }
 
+    /// Returns `true` if the program has promised that the methods of this pool or cloned server do not block.
+    #[inline]
+    pub(crate) fn never_blocks(&self) -> bool {
+        self.rare.as_ref().is_some_and(|rare| rare.options.never_blocks)
+    }
+
     /// Returns the actor's own timeout for local calls.
     #[inline]
     pub(crate) fn call_timeout(&self) -> Option<Duration> {
@@ -295,19 +303,18 @@ impl<S: ActorSystem> ActorCell<S> {
         self.rare.as_ref()?.owner.as_deref()
     }
 
-    /// Returns `true` if the cell only runs calls for another one, whose id it shares.
-    #[inline]
-    pub(super) fn is_part(&self) -> bool {
-        self.owner().is_some_and(|owner| owner.is_part())
+    /// Returns the running calls of a cloned server.
+    pub(super) fn clones(&self) -> Option<&Clones> {
+        self.owner()?.clones()
     }
 
-    /// Returns `true` if the cell is the front or a worker of a pool or a cloned server.
+    /// Returns `true` if the cell is a cloned server, or the front or a worker of a pool.
     #[inline]
     pub(super) fn belongs_to_pool(&self) -> bool {
         self.owner().is_some_and(|owner| owner.belongs_to_pool())
     }
 
-    /// Returns `true` if the cell is a worker of a pool or a cloned server.
+    /// Returns `true` if the cell is a worker of a pool.
     #[inline]
     pub(super) fn is_worker(&self) -> bool {
         self.owner().is_some_and(|owner| owner.server_address().is_some())
@@ -378,15 +385,10 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn wake_running(&self) {
         self.take_over_from_caller();
         self.mailbox.wake_running();
-        for part in &self.busy_parts() {
-            part.mailbox.wake_running();
+        if let Some(clones) = self.clones() {
+            clones.wake_all();
         }
         self.wake_ends();
-    }
-
-    /// Returns the cells that run calls for this actor now, if it is a cloned server.
-    pub(crate) fn busy_parts(&self) -> Vec<Arc<Self>> {
-        self.owner().map(|owner| owner.busy_parts()).unwrap_or_default()
     }
 
     /// Asks the actor to stop, without waiting for its clients.
@@ -496,23 +498,13 @@ impl<S: ActorSystem> ActorCell<S> {
     fn gone(&self, end: &ActorEnd, links: &mut Option<LinkTable<S>>) {
         // A worker of a pool may have put calls back that wait for their condition.
         self.refuse_waiting();
-        self.resign_id();
+        resign(&self.system, &self.id);
         self.announce(end, links);
-    }
-
-    /// Gives the id back, unless it belongs to the actor that this cell is a part of.
-    #[inline]
-    fn resign_id(&self) {
-        if !self.is_part() {
-            resign(&self.system, &self.id);
-        }
     }
 
     /// Records the end of the actor, or of one of its states.
     fn note_end(&self, reason: &ExitReason) {
-        if let Some(statistics) = self.system.statistics()
-            && !self.is_part()
-        {
+        if let Some(statistics) = self.system.statistics() {
             statistics.ended(&self.id, (self.actor_type.name)(), reason);
         }
         if !reason.is_normal() {
@@ -604,17 +596,17 @@ impl<S: ActorSystem> ActorCell<S> {
             // A node waits for its ready work anyway, and needs no count. The round drops the state, because it has no cell.
             let _runtime = self.enter_runtime();
             submit(&self.system, state);
-            return self.resign_id();
+            return resign(&self.system, &self.id);
         }
         // A node counts the actors that are ending. Any other system knows only ids, so the actor keeps its id until it has ended.
-        let keeps_id = is_work && !is_of_node && !self.is_part();
+        let keeps_id = is_work && !is_of_node;
         // Before the id is given back, so that the system knows of the actor at all times.
         let counted = match self.system.internals() {
             Some(node) if is_work => Some(node.count_ending(&self.id)),
             _ => None,
         };
         let id = if !keeps_id {
-            self.resign_id();
+            resign(&self.system, &self.id);
             KeptId::No
         } else if has_remains || self.has_on_stop() {
             KeptId::ForRemains

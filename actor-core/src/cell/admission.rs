@@ -18,6 +18,7 @@ use super::{
     mailbox::{PackedMessages, Pushed, Sent},
     ready::start,
     running_job::RunningJob,
+    spawning::CellTask,
     task::ActorTask,
 };
 use crate::{
@@ -338,7 +339,7 @@ impl<S: ActorSystem> ActorCell<S> {
         if self.concurrency().is_some()
             && let Some(parent) = &call.header.parent
         {
-            if self.owner().is_some_and(|owner| parent.descends_from(|call| owner.runs_on_part(call))) {
+            if self.owner().is_some_and(|owner| parent.descends_from(|call| owner.has_handed_out(call))) {
                 call.is_nested = true;
                 return self.push_first(job.into());
             }
@@ -355,7 +356,7 @@ impl<S: ActorSystem> ActorCell<S> {
         Ok(ticket)
     }
 
-    /// Queues a job for which one of the actor's parts waits, ahead of all others.
+    /// Queues a job for which one of the actor's workers or clones waits, ahead of all others.
     fn push_first(&self, job: Envelope<S>) -> Enqueued<S> {
         let idle = self.mailbox.push_first(job).map_err(|job| job.refused(self.stopped()))?;
         if let Some(state) = idle {
@@ -494,16 +495,16 @@ impl<S: ActorSystem> ActorCell<S> {
                 Err(job.refused(error))
             }
             // A running method waits for this job, so the actor needs it to finish the work that it has accepted.
-            Pushed::Closed(job) if self.is_call_of_part(&job) => self.push_first(job),
+            Pushed::Closed(job) if self.is_nested_in_own(&job) => self.push_first(job),
             Pushed::Closed(job) => Err(job.refused(self.stopped())),
             Pushed::Ended(job) => Err(job.refused(self.gone_for_now())),
         }
     }
 
-    /// Returns `true` if the job's caller is a method that runs on one of the actor's
-    /// [parts](super::StateOwner::is_part), directly or through other calls.
-    pub(crate) fn is_call_of_part(&self, job: &Envelope<S>) -> bool {
-        self.owner().is_some_and(|owner| descends(job, &|call| owner.runs_on_part(call)))
+    /// Returns `true` if the job's caller is a method that runs on one of the actor's workers or clones, directly or through
+    /// other calls.
+    pub(crate) fn is_nested_in_own(&self, job: &Envelope<S>) -> bool {
+        self.owner().is_some_and(|owner| descends(job, &|call| owner.has_handed_out(call)))
     }
 
     /// Returns how many jobs may be queued beyond the mailbox's capacity.

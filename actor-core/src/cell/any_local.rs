@@ -62,14 +62,11 @@ impl<S: ActorSystem> AnyLocal<S> {
     pub fn look(&self, waiting_max: usize) -> ActorState<S::ActorId> {
         // The mailbox does not list a pending method while its caller polls it, so move that to the actor's task.
         self.0.take_over_from_caller();
-        let look = |cell: &ActorCell<S>, max| {
-            let methods_if_busy = || if cell.is_busy() { Some(cell.methods()) } else { None };
-            cell.mailbox.look(max, &methods_if_busy)
+        let cell = &self.0;
+        let mut state = match cell.clones() {
+            Some(clones) => cell.mailbox.look(waiting_max, clones.runs(), &|| None),
+            None => cell.mailbox.look(waiting_max, Vec::new(), &|| cell.is_busy().then(|| cell.methods())),
         };
-        let mut state = look(&self.0, waiting_max);
-        for part in &self.0.busy_parts() {
-            state.running.append(&mut look(part, 0).running);
-        }
         if let Some(listeners) = self.0.listeners.get()
             && waiting_max > 0
         {
@@ -82,7 +79,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     #[must_use]
     pub fn may_be_stuck(&self) -> bool {
         self.0.take_over_from_caller();
-        self.0.mailbox.may_be_stuck() || self.0.busy_parts().iter().any(|part| part.mailbox.may_be_stuck())
+        self.0.mailbox.may_be_stuck() || self.0.clones().is_some_and(|clones| clones.count() > 0)
     }
 
     /// Runs a method like [`execute_distributed_target`], for a caller that has looked up the method already.

@@ -28,6 +28,7 @@ use super::{
     pending_job::PendingJob,
     running_job::{Interruption, RunningJob},
     spare,
+    spawning::CellTask,
     task::{ActorTask, Rest},
 };
 use crate::{

@@ -53,7 +53,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Lets later callers read that the actor has failed. The reason's text is left out, because it is not for every peer.
     #[cold]
     pub(super) fn note_abnormal_end(&self, reason: &ExitReason) {
-        if self.may_return() || self.is_part() || self.start_failure().is_some() {
+        if self.may_return() || self.start_failure().is_some() {
             return;
         }
         self.listeners().abnormal_exit.get_or_init(|| reason.exit());

@@ -78,7 +78,7 @@ impl InputCalls {
             return;
         }
         // The references come first, because a sender queues its message before it drops its reference.
-        if !is_left_to_inputs(cell) || !cell.mailbox.is_empty() || !cell.busy_parts().is_empty() {
+        if !is_left_to_inputs(cell) || !cell.mailbox.is_empty() || cell.clones().is_some_and(|it| it.count() > 0) {
             return self.resume(state);
         }
         // The end of a pending call sets another mark.

@@ -3,6 +3,7 @@
 //! Each actor has a cell (`actor_cell.rs`), which keeps its state behind a mailbox. An idle actor has no task. A short
 //! call runs on the caller's own task, and a short message in a *round*, a task that runs ready actors one after the other
 //! (`ready.rs`). A busy or slow actor has a task of its own (`task.rs`). Either way, a method begins in `begin.rs`.
+//! Each call of a cloned server has a task and a state of its own (`cloned_call.rs`).
 //!
 //! Only `typed_actor.rs` and parts of `access.rs`, `work.rs`, `job.rs`, `execute.rs` and `implementation.rs` know the
 //! actor's type.
@@ -15,6 +16,8 @@ pub(crate) mod any_local;
 mod begin;
 pub(crate) mod caller_polled;
 mod children;
+pub(crate) mod cloned_call;
+pub(crate) mod clones;
 mod counted;
 pub(crate) mod delegating;
 mod end_errors;
@@ -41,6 +44,7 @@ pub(crate) mod resigned;
 pub(crate) mod running_job;
 mod scheduling;
 pub(crate) mod spare;
+mod spawning;
 mod state;
 pub(crate) mod sync;
 mod task;

@@ -14,9 +14,12 @@ use crate::{
 
 impl<S: ActorSystem> OpensScope for ActorCell<S> {
     fn open_call(&self, frame: &MethodFrame) -> Option<(u64, Arc<dyn Named>)> {
+        if frame.is_on_clone {
+            return self.open_cloned_call();
+        }
         // The scope may outlive the method. An input must not keep its actor alive, and a parent may wait for its child's end.
         let me: Arc<dyn Named> = if frame.is_input || self.references.is_child() {
-            Arc::new(WeakNamed { is_for_input: frame.is_input, ..WeakNamed::of(self) })
+            Arc::new(WeakNamed { keeps_for_reply: !frame.is_input, ..WeakNamed::of(self) })
         } else {
             self.me.upgrade()?
         };
@@ -25,10 +28,31 @@ impl<S: ActorSystem> OpensScope for ActorCell<S> {
             MethodKind::Shared => self.mailbox.begin_shared(Some(call)),
             MethodKind::Sync | MethodKind::Async => self.mailbox.set_running(call),
         }
-        if let Some(owner) = self.owner() {
-            owner.call_was_opened(call);
-        }
         Some((call, me))
+    }
+}
+
+impl<S: ActorSystem> ActorCell<S> {
+    /// Opens a call that runs on a clone. Its scope does not keep the server alive, whose state the call does not use.
+    fn open_cloned_call(&self) -> Option<(u64, Arc<dyn Named>)> {
+        let clones = self.clones()?;
+        let me = clones.named.get_or_init(|| Arc::new(WeakNamed { keeps_for_reply: false, ..WeakNamed::of(self) }));
+        let call = self.system.mint_call_id();
+        clones.open(call);
+        Some((call, me.clone()))
+    }
+
+    /// Notes the end of a call that was [opened](OpensScope::open_call).
+    pub(super) fn close_call(&self, frame: &MethodFrame, call: u64) {
+        if frame.is_on_clone {
+            if let Some(clones) = self.clones() {
+                clones.close(call);
+            }
+        } else if frame.kind == MethodKind::Shared {
+            self.mailbox.end_shared(call);
+        } else {
+            self.mailbox.set_running(0);
+        }
     }
 }
 
@@ -54,7 +78,8 @@ impl<S: ActorSystem> Named for ActorCell<S> {
 pub(crate) struct WeakNamed<S: ActorSystem> {
     pub(crate) core: CellCore<S>,
     cell: Weak<ActorCell<S>>,
-    is_for_input: bool,
+    /// `true` if a delegated reply keeps the actor alive.
+    keeps_for_reply: bool,
     pub(crate) is_child: bool,
 }
 
@@ -63,7 +88,7 @@ impl<S: ActorSystem> WeakNamed<S> {
         Self {
             core: cell.shared_core(),
             cell: cell.me.clone(),
-            is_for_input: false,
+            keeps_for_reply: true,
             is_child: cell.references.is_child(),
         }
     }
@@ -79,7 +104,7 @@ impl<S: ActorSystem> Named for WeakNamed<S> {
     }
 
     fn run_beside(&self, rest: BoxFuture<'static, ()>) {
-        let kept = if self.is_for_input { None } else { self.cell.upgrade() };
+        let kept = if self.keeps_for_reply { self.cell.upgrade() } else { None };
         run_delegated(&self.core, kept, rest);
     }
 

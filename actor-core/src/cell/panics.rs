@@ -10,7 +10,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Returns `true` if the actor goes on when this job panics.
     pub(super) fn outlives_panic_of(&self, job: &RunningJob) -> bool {
-        self.resumes_after_panic() && !job.is_hook()
+        (self.resumes_after_panic() || job.frame.is_on_clone) && !job.is_hook()
     }
 
     /// Returns what the panic of a `fn` from the mailbox means for the actor. Hooks never run as such a job.

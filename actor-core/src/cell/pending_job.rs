@@ -117,8 +117,8 @@ fn interruption<S: ActorSystem>(
     expiry: &mut Expiry,
     cx: &mut TaskContext<'_>,
 ) -> Option<Interruption> {
-    // For methods that interleave, their set checks this once.
-    if job.frame.kind != MethodKind::Shared && cell.mailbox.poll_stop_now(cx.waker()) {
+    // For methods that run side by side, their set or their server's front checks this once.
+    if job.frame.kind != MethodKind::Shared && !job.frame.is_on_clone && cell.mailbox.poll_stop_now(cx.waker()) {
         return Some(Interruption::StoppedNow);
     }
     let call = job.call.as_ref()?;
@@ -130,7 +130,7 @@ fn interruption<S: ActorSystem>(
     }
     let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
     // Warn only if the user has not chosen what happens when a caller gives up.
-    if completes.is_none() && method.is_exclusive() && !cell.is_part() {
+    if completes.is_none() && method.is_exclusive() && !job.frame.is_on_clone {
         warn_of_cut(&cell.system, method);
     }
     Some(interruption)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::{
     ActorCell, CellState, DropState, Envelope,
     activity::{Runner, TurnEnd},
+    spawning::CellTask,
     task::ActorTask,
 };
 use crate::{

@@ -290,15 +290,14 @@ impl RunningJob {
     /// Ends the job without notifying its caller.
     #[inline(always)]
     pub(super) fn close<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
-        match self.frame.scope() {
-            Some(scope) if self.frame.kind == MethodKind::Shared => cell.mailbox.end_shared(scope.call()),
-            Some(_) => cell.mailbox.set_running(0),
-            None => {}
+        if let Some(scope) = self.frame.scope() {
+            cell.close_call(&self.frame, scope.call());
         }
         if self.record.is_some() {
             self.took(cell);
         }
-        if self.frame.is_input {
+        // The front of a cloned server does this before the call begins.
+        if self.frame.is_input && !self.frame.is_on_clone {
             pause_if_unreferenced(cell);
         }
     }
@@ -457,6 +456,10 @@ impl RunningJob {
             return;
         }
         let since = self.waits(&cell.system, self.began);
+        // A cloned server lists all its calls.
+        if self.frame.is_on_clone {
+            return;
+        }
         let run = LongRun {
             method: self.frame.method,
             since: Some(since),

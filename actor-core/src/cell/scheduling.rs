@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use super::{
     ActorCell, CellState, Envelope, MessageInfo, PendingMethod,
+    spawning::CellTask,
     task::{ActorTask, Rest},
 };
 #[cfg(not(target_family = "wasm"))]
@@ -88,18 +89,26 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Runs a task of the actor, on its dispatcher if it has one. Without a runtime the task is dropped.
     pub(crate) fn run_task(&self, task: BoxFuture<'static, ()>) {
-        self.run_task_for(None, task);
+        let server = self.owner().and_then(|owner| owner.server_address());
+        self.run_task_for(server, None, task);
     }
 
-    /// Runs a task that begins with `method`, if that is known.
+    /// Runs a task that begins with `method`, if that is known. `server` is set if the task may need an added thread.
     #[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a page adds no threads"))]
-    pub(super) fn run_task_for(&self, method: Option<&'static MethodInfo>, task: BoxFuture<'static, ()>) {
+    pub(super) fn run_task_for(
+        &self,
+        server: Option<usize>,
+        method: Option<&'static MethodInfo>,
+        task: BoxFuture<'static, ()>,
+    ) {
         let _runtime = self.enter_runtime();
         if let Some(dispatcher) = self.dispatcher() {
             return dispatcher.execute(&self.system, task);
         }
         #[cfg(not(target_family = "wasm"))]
-        if let Some(server) = self.owner().and_then(|owner| owner.server_address()) {
+        if let Some(server) = server
+            && !self.never_blocks()
+        {
             let line = LineId { server, method: method.map(MethodInfo::hash) };
             return drop(self.system.execute(keep_spare(self.system.unguarded(), task, line)));
         }

@@ -11,7 +11,7 @@ use std::{
 
 use actor_wire::{Instant, drop_safely};
 
-use super::{ActorCell, Envelope, Job, Remains, access::Held, mailbox::PackedMessages, nothing, spare};
+use super::{ActorCell, Envelope, Job, Remains, access::Held, clones::Clones, mailbox::PackedMessages, nothing, spare};
 use crate::{
     ActorSystem, BoxFuture, CallScope, Ending, ExitReason, MethodInfo, Presence, Terminated,
     call::waits::Waits,
@@ -138,18 +138,13 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         None
     }
 
-    /// Returns `true` if the cell only runs calls for another one, whose id it shares. Its end is not that of an actor.
-    fn is_part(&self) -> bool {
-        false
-    }
-
-    /// Returns `true` if the cell is the front or a worker of a pool or a cloned server. It then never runs in a round, because
-    /// any of its calls may block.
+    /// Returns `true` if the cell is a cloned server, or the front or a worker of a pool. It then never runs in a round,
+    /// because any of its calls may block.
     fn belongs_to_pool(&self) -> bool {
         false
     }
 
-    /// If the cell is such a worker, returns an address that only the workers of its pool or server share.
+    /// If the cell is such a worker, returns an address that only the workers of its pool share.
     fn server_address(&self) -> Option<usize> {
         None
     }
@@ -160,7 +155,7 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         Some(job)
     }
 
-    /// Returns the front of the pool or the cloned server whose worker the cell is.
+    /// Returns the front of the pool whose worker the cell is.
     fn front(&self) -> Option<Arc<ActorCell<S>>> {
         None
     }
@@ -175,16 +170,13 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         0
     }
 
-    /// Returns the [parts](Self::is_part) that run calls for this actor now.
-    fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
-        Vec::new()
+    /// Returns the running calls of a cloned server.
+    fn clones(&self) -> Option<&Clones> {
+        None
     }
 
-    /// Called when the running call gets its id, by which the calls that it makes are recognized: see `runs_on_part`.
-    fn call_was_opened(&self, _call: u64) {}
-
-    /// Returns `true` if one of the actor's parts runs the call with this id.
-    fn runs_on_part(&self, _call: u64) -> bool {
+    /// Returns `true` if one of the actor's workers or clones runs the call with this id.
+    fn has_handed_out(&self, _call: u64) -> bool {
         false
     }
 

@@ -7,21 +7,21 @@
 
 use std::{
     future::poll_fn,
-    sync::{Arc, Mutex},
+    sync::Arc,
     task::{Context, Poll},
     time::Duration,
 };
 
-use actor_wire::{drop_safely, lock, now, runtime::try_id};
+use actor_wire::{drop_safely, now};
 
-use super::{ActorCell, CellState, Envelope, PendingMethod, activity::Runner};
+use super::{ActorCell, CellState, Envelope, PendingMethod, activity::Runner, spawning::CellTask};
 use crate::{
-    ActorSystem, Terminated,
+    ActorSystem, MethodInfo, Terminated,
     call::frame::{as_method, notice_yield},
     scheduler::{
         abandon::abandon,
         inline::begin_to_run,
-        next_task::{HeldWakes, SpawnedTask, has_other_workers, note_task, wake_later_here},
+        next_task::{HeldWakes, wake_later_here},
         pool::{Ready, waited},
         round::keep_order,
         turns::{TURN_MAX, UNKNOWN_NANOS},
@@ -59,68 +59,6 @@ impl<S: ActorSystem> ActorTask<S> {
         Self { cell, rest: Some(rest), short_polls_needed: 0 }
     }
 
-    /// Starts the task. Without a runtime it is dropped, which fails the calls and ends the actor.
-    pub(super) fn spawn(self) {
-        let cell = self.cell.clone();
-        let method = match &self.rest {
-            Some(Rest::Jobs(state)) => state.first.as_ref().and_then(Envelope::method),
-            _ => None,
-        };
-        // A tokio worker keeps a newly spawned task for itself, so a method that blocks next would strand it. That
-        // cannot happen outside a task.
-        let may_be_stranded = has_other_workers(cell.system.settings()) && try_id().is_some();
-        if cell.dispatcher().is_some() || !may_be_stranded {
-            return cell.run_task_for(method, Box::pin(self.run()));
-        }
-        let unstarted = Arc::new(UnstartedTask(Mutex::new(Some(self))));
-        note_task(Arc::<UnstartedTask<S>>::downgrade(&unstarted));
-        cell.run_task_for(
-            method,
-            Box::pin(async move {
-                let task = unstarted.take();
-                drop(unstarted);
-                if let Some(task) = task {
-                    task.run().await;
-                }
-            }),
-        );
-    }
-
-    /// Returns the future of the task.
-    pub(super) fn run(self) -> impl Future<Output = ()> + Send {
-        let mut task = Some(self);
-        poll_fn(move |cx| {
-            let Some(this) = &mut task else { return Poll::Ready(()) };
-            let held = this.begin_poll();
-            let began = if this.short_polls_needed > 0 { Some(now()) } else { None };
-            let (_, has_yielded) = notice_yield(|| as_method(|| this.work(Runner::Task(cx.waker()))));
-            if let Some(began) = began {
-                this.note_poll_time(now().saturating_duration_since(began));
-            }
-            if has_yielded && this.fits_round() {
-                if let Some(task) = task.take() {
-                    task.join_round();
-                }
-                return Poll::Ready(());
-            }
-            match this.rest {
-                Some(Rest::Method(_) | Rest::Waiting(_)) => {}
-                // Continue after timers, sockets and other tasks have had their turn.
-                Some(Rest::Jobs(_)) => wake_later_here(cx.waker().clone()),
-                None => {
-                    // Release the cell before dropping `held` wakes the callers, so that they do not find this
-                    // reference to it.
-                    task = None;
-                    return Poll::Ready(());
-                }
-            }
-            if let Some(held) = held {
-                held.wake_beside_actor();
-            }
-            Poll::Pending
-        })
-    }
-
     /// Prepares this thread for a poll of the task. The result holds back the wakes of callers, to wake them together.
     #[inline]
     fn begin_poll(&self) -> Option<HeldWakes> {
@@ -130,8 +68,8 @@ impl<S: ActorSystem> ActorTask<S> {
         }
         let settings = self.cell.system.settings();
         begin_to_run(settings.pool.as_deref());
-        // For a worker of a pool, `spare_thread` holds them back.
-        if self.cell.is_worker() { None } else { Some(HeldWakes::begin(settings)) }
+        // For a worker that may block, `spare_thread` holds them back.
+        if self.cell.is_worker() && !self.cell.never_blocks() { None } else { Some(HeldWakes::begin(settings)) }
     }
 
     /// Schedules the work that is left after a turn in a round, which polls methods without a waker.
@@ -202,6 +140,55 @@ impl<S: ActorSystem> ActorTask<S> {
     }
 }
 
+impl<S: ActorSystem> CellTask<S> for ActorTask<S> {
+    fn cell(&self) -> &Arc<ActorCell<S>> {
+        &self.cell
+    }
+
+    fn method(&self) -> Option<&'static MethodInfo> {
+        let Some(Rest::Jobs(state)) = &self.rest else { return None };
+        state.first.as_ref().and_then(Envelope::method)
+    }
+
+    fn server_address(&self) -> Option<usize> {
+        self.cell.owner()?.server_address()
+    }
+
+    fn run(self) -> impl Future<Output = ()> + Send {
+        let mut task = Some(self);
+        poll_fn(move |cx| {
+            let Some(this) = &mut task else { return Poll::Ready(()) };
+            let held = this.begin_poll();
+            let began = if this.short_polls_needed > 0 { Some(now()) } else { None };
+            let (_, has_yielded) = notice_yield(|| as_method(|| this.work(Runner::Task(cx.waker()))));
+            if let Some(began) = began {
+                this.note_poll_time(now().saturating_duration_since(began));
+            }
+            if has_yielded && this.fits_round() {
+                if let Some(task) = task.take() {
+                    task.join_round();
+                }
+                return Poll::Ready(());
+            }
+            match this.rest {
+                Some(Rest::Method(_) | Rest::Waiting(_)) => {}
+                // Continue after timers, sockets and other tasks have had their turn.
+                Some(Rest::Jobs(_)) => wake_later_here(cx.waker().clone()),
+                None => {
+                    // Release the cell before dropping `held` wakes the callers, so that they do not find this
+                    // reference to it.
+                    task = None;
+                    return Poll::Ready(());
+                }
+            }
+            if let Some(held) = held {
+                held.wake_beside_actor();
+            }
+            Poll::Pending
+        })
+    }
+}
+
 /// Polls a pending method in a round. If it is still pending, it stays in rounds only if it has yielded.
 impl<S: ActorSystem> Ready for ActorTask<S> {
     fn run(mut self: Box<Self>) -> u32 {
@@ -234,23 +221,6 @@ impl<S: ActorSystem> Drop for ActorTask<S> {
                 drop_safely(method);
                 self.cell.finish(None, Terminated::Stopped);
             }
-        }
-    }
-}
-
-/// Holds the work until its task is first polled. If that task is stranded, the watchdog moves the work to another one.
-struct UnstartedTask<S: ActorSystem>(Mutex<Option<ActorTask<S>>>);
-
-impl<S: ActorSystem> UnstartedTask<S> {
-    fn take(&self) -> Option<ActorTask<S>> {
-        lock(&self.0).take()
-    }
-}
-
-impl<S: ActorSystem> SpawnedTask for UnstartedTask<S> {
-    fn spawn_again(&self) {
-        if let Some(task) = self.take() {
-            task.spawn();
         }
     }
 }

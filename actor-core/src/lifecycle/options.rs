@@ -29,6 +29,7 @@ pub struct SpawnOptions<A: ?Sized + Callable> {
     pub(crate) is_local_only: bool,
     call_timeout: Option<Duration>,
     resumes_after_panic: bool,
+    never_blocks: bool,
 }
 
 impl<A: ?Sized + Callable> SpawnOptions<A> {
@@ -44,6 +45,7 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
             is_local_only: false,
             call_timeout: None,
             resumes_after_panic: false,
+            never_blocks: false,
         }
     }
 
@@ -94,6 +96,23 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
     pub fn concurrency(mut self, calls_max: usize) -> Self {
         assert!(calls_max > 0, "`concurrency` has to be at least 1");
         self.concurrency = NonZeroUsize::new(calls_max);
+        self
+    }
+
+    /// Promises that the methods of a cloned server or a pool do not block their threads, which makes their calls faster.
+    ///
+    /// The calls are then plain tokio tasks, as in tonic and tarpc, and the node adds no threads for them. Use it for the usual
+    /// service, whose methods await a database or other services.
+    ///
+    /// **A method that blocks, or computes for long, holds up its worker thread.** While that happens on all workers, the
+    /// node answers no calls and no pings. Move such work to `tokio::task::spawn_blocking`.
+    ///
+    /// The option has no effect on other actors, which get no added threads anyway.
+    ///
+    #[doc = include_str!("../examples/never_blocks.md")]
+    #[must_use]
+    pub fn never_blocks(mut self) -> Self {
+        self.never_blocks = true;
         self
     }
 
@@ -199,6 +218,7 @@ pub(crate) struct CellOptions<S: ActorSystem> {
     pub(crate) is_local_only: bool,
     pub(crate) call_timeout: Option<Duration>,
     pub(crate) resumes_after_panic: bool,
+    pub(crate) never_blocks: bool,
     /// `true` for an actor from `Context::spawn`.
     pub(crate) is_child: bool,
 }
@@ -217,6 +237,7 @@ impl<S: ActorSystem> CellOptions<S> {
             is_local_only: false,
             call_timeout: None,
             resumes_after_panic: false,
+            never_blocks: false,
         }
     }
 
@@ -247,6 +268,7 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
             is_local_only,
             call_timeout,
             resumes_after_panic,
+            never_blocks,
             ..
         } = options;
         let evicts = matches!(overflow, Overflow::DropOldest | Overflow::Decide(_) | Overflow::Transform(_));
@@ -267,6 +289,7 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
             is_local_only,
             call_timeout,
             resumes_after_panic,
+            never_blocks,
             is_child: false,
         }
     }
@@ -293,6 +316,7 @@ impl<A: ?Sized + Callable> fmt::Debug for SpawnOptions<A> {
             .field("dispatcher", &self.dispatcher)
             .field("call_timeout", &self.call_timeout)
             .field("resumes_after_panic", &self.resumes_after_panic)
+            .field("never_blocks", &self.never_blocks)
             .finish()
     }
 }

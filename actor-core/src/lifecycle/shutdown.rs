@@ -132,9 +132,6 @@ impl<S: ActorSystem> ShutdownSteps<S> for PlainSystem<S> {
         let actors: Vec<_> = (self.actors)().iter().filter_map(WeakAnyLocal::upgrade).collect();
         for actor in &actors {
             actor.0.listeners().is_leaving.store(true, Relaxed);
-            for part in actor.0.busy_parts() {
-                part.listeners().is_leaving.store(true, Relaxed);
-            }
         }
         actors
     }

@@ -18,7 +18,7 @@ use actor_wire::{
     OnDrop,
     assumptions::tokio::{defer_wake, empty_task},
     lock,
-    runtime::{self, Handle, try_id, workers, workers_of},
+    runtime::{self, Handle, IN_PAGE, try_id, workers, workers_of},
 };
 
 use super::coarse_clock::wake_watchdog;
@@ -80,6 +80,16 @@ impl HeldWakes {
     #[cfg(not(target_family = "wasm"))]
     pub(super) fn always() -> Self {
         Self { outer: HOLDS_WAKES.replace(true) }
+    }
+
+    /// Holds back the wakes of one call of a cloned server, unless `spare_thread` does so already.
+    #[inline]
+    pub(crate) fn for_call(settings: &Settings) -> Option<Self> {
+        // Only the tick of a pool would wake a caller that a single thread holds up.
+        if IN_PAGE || settings.pool.is_none() || HOLDS_WAKES.replace(true) {
+            return None;
+        }
+        Some(Self { outer: false })
     }
 
     /// Leaves the wakes to the owner of `list`.
@@ -229,7 +239,7 @@ pub(super) fn note_poll() {
 }
 
 /// Notes that the running task may have woken or spawned another one.
-pub(crate) fn note_possible_wake() {
+pub(super) fn note_possible_wake() {
     MAY_HAVE_NEXT.set(true);
 }
 
@@ -291,6 +301,17 @@ pub(super) fn rescue_stranded() {
 pub(crate) fn begin_long_method() -> OnDrop<impl FnMut() + use<>> {
     let outer = MAY_BE_LONG.replace(true);
     OnDrop(move || MAY_BE_LONG.set(outer))
+}
+
+/// Prepares this thread for code of a pool or a cloned server, which may block, however short it has been. Keep the result while
+/// that code runs.
+pub(crate) fn run_long<S: ActorSystem>(system: &S) -> impl Sized + use<S> {
+    release_stranded(system);
+    let outer = MAY_BE_LONG.replace(true);
+    OnDrop(move || {
+        MAY_BE_LONG.set(outer);
+        note_possible_wake();
+    })
 }
 
 /// Lets another thread run the task that was just woken, if this one runs a method that may take long.

@@ -109,21 +109,25 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             || inner.backlog.as_ref().is_some_and(|backlog| !backlog.queue.is_empty() || !backlog.runs.is_empty())
     }
 
-    /// Describes the mailbox, with at most `waiting_max` jobs. If no method waits for something, the one that began last
-    /// is looked up in `if_busy`, which returns the actor's methods if it runs one.
-    pub(crate) fn look<Id>(&self, waiting_max: usize, if_busy: &dyn Fn() -> Option<Methods>) -> ActorState<Id> {
+    /// Describes the mailbox, with at most `waiting_max` jobs, and with its running methods beside `runs`. If there is none,
+    /// the one that began last is looked up in `if_busy`, which returns the actor's methods if it runs one.
+    pub(crate) fn look<Id>(
+        &self,
+        waiting_max: usize,
+        mut runs: Vec<LongRun>,
+        if_busy: &dyn Fn() -> Option<Methods>,
+    ) -> ActorState<Id> {
         let latest = self.latest.load(Relaxed);
         let blocked = self.blocked();
         let mut queue = 0;
         let mut oldest = None;
         let mut jobs = Vec::new();
-        let mut runs = Vec::new();
         if let Some(backlog) = &self.lock().backlog {
             queue = backlog.queue.len() + backlog.aside.len();
             oldest = backlog.queue.front().map(|oldest| oldest.ticket);
             let all = backlog.queue.iter().map(|queued| &queued.job).chain(&backlog.aside);
             jobs = all.take(waiting_max).map(J::describe).collect();
-            runs = backlog.runs.iter().cloned().collect();
+            runs.extend(backlog.runs.iter().cloned());
         }
         if runs.is_empty()
             && let Some(methods) = if_busy()

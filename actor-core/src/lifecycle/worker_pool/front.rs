@@ -90,7 +90,7 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
     }
 
     /// Without a limit of concurrency, a worker's call of its own pool is like any other.
-    fn runs_on_part(&self, call: u64) -> bool {
+    fn has_handed_out(&self, call: u64) -> bool {
         if self.worker_options.concurrency.is_none() {
             return false;
         }

@@ -10,10 +10,7 @@ use crate::{
     ActorSystem, BoxFuture,
     call::frame::MethodKind,
     cell::{AnyActor, AnyWork, Job, JobHead, access::Access, nothing},
-    scheduler::{
-        budget::without_budget,
-        next_task::{begin_long_method, note_possible_wake, release_stranded},
-    },
+    scheduler::{budget::without_budget, next_task::run_long},
 };
 
 /// A part of the load of a worker. Dropping this frees the worker, however its job has ended.
@@ -40,11 +37,13 @@ impl<S: ActorSystem> WorkerTurn<S> {
         Job::new(head, Handed { job, turn: Some(self) })
     }
 
-    /// Runs user code through the function `compute`, which lets the other tasks of this thread leave first. Workers
-    /// on a dispatcher take turns on one thread, so they run the code directly.
+    /// Runs user code, and lets the other tasks of this thread leave first, unless the code cannot hold them up. Workers on a
+    /// dispatcher take turns on one thread anyway.
     pub(super) fn compute(&self, run: &mut dyn FnMut()) {
         let worker = &self.workers.cells[0];
-        if worker.dispatcher().is_some() { run() } else { compute(&worker.system, run) }
+        let may_block = worker.dispatcher().is_none() && !worker.never_blocks();
+        let _long = if may_block { Some(run_long(&worker.system)) } else { None };
+        run();
     }
 
     /// Tells the roster whether a job that interleaves computes or waits. Any other job claims its worker throughout.
@@ -71,14 +70,6 @@ impl<S: ActorSystem> Drop for WorkerTurn<S> {
             }
         });
     }
-}
-
-/// Runs user code on a worker. It may block, however short it has been.
-pub(super) fn compute<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
-    release_stranded(system);
-    let _method = begin_long_method();
-    run();
-    note_possible_wake();
 }
 
 /// The work of a job that was handed to a worker, together with its turn.

@@ -1,13 +1,11 @@
 //! A pool that grows with its calls, each of which runs on a clone of one server.
 //!
 //! The front is an ordinary actor whose state is the original. It runs only the hooks for starting and stopping itself. For
-//! each other job it makes a clone, and hands both to a worker (`serving.rs`). The workers keep no state of the user's between
-//! two calls (`call.rs`), so a panic costs nothing but its own call, and no worker has to be chosen, started or replaced.
+//! each other job it makes a clone, and starts a task with both (`serving.rs`, `cell/cloned_call.rs`). So a panic costs nothing
+//! but its own call.
 //!
-//! The workers have the id of the front. For most calls from other nodes, the front needs no task (`parked.rs`).
+//! For most calls from other nodes, the front needs no task (`parked.rs`).
 
-mod call;
-mod calls;
 mod parked;
 mod serving;
 
@@ -16,10 +14,13 @@ use std::sync::{
     atomic::{AtomicBool, Ordering::Relaxed},
 };
 
-use self::{calls::Calls, parked::Parking, serving::ClonerActivity};
+use self::{parked::Parking, serving::ClonerActivity};
 use crate::{
-    ActorRef, ActorSystem, Context, DistributedActor, Local, WeakLocal,
-    cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, Job, PendingMethod, StateOwner, access::TypedActor},
+    ActorRef, ActorSystem, Context, DistributedActor, Local, MethodInfo, WeakLocal,
+    cell::{
+        ActorCell, ActorType, AnyActor, CellCore, CellState, Job, PendingMethod, StateOwner, access::TypedActor,
+        clones::Clones,
+    },
     lifecycle::{
         hooks,
         options::{CellOptions, SpawnOptions},
@@ -64,10 +65,9 @@ fn spawn_front<A: DistributedActor + Clone>(
     let core = CellCore::new(system.assign_id::<A>(), system.unguarded());
     let mut parts = Some((server, core.clone()));
     let owner = Arc::new(Cloner {
-        worker_type: TypedActor::<A>::WORKER,
         clone: clone_state::<A>,
         is_unstarted: AtomicBool::new(A::HAS_ON_START),
-        calls: Arc::new(Calls::new(options.concurrency)),
+        calls: Arc::new(Clones::new(options.concurrency)),
         parking: Arc::new(Parking::new()),
     });
     let cell = ActorCell::spawn(core, TypedActor::<A>::ORIGINAL, options, Some(owner), &mut |me| {
@@ -82,16 +82,6 @@ fn spawn_front<A: DistributedActor + Clone>(
 impl<A: DistributedActor> TypedActor<A> {
     /// The type of the front, in which nothing interleaves.
     const ORIGINAL: &'static ActorType<A::System> = &ActorType { is_reentrant: false, ..*Self::TYPE };
-
-    /// The type of a worker. Hooks and conditions are left to the front.
-    const WORKER: &'static ActorType<A::System> = &ActorType {
-        begin_message: None,
-        on_stop: None,
-        stops_always: false,
-        has_conditions: false,
-        needs_drop: false,
-        ..*Self::ORIGINAL
-    };
 }
 
 /// Returns a clone of the original, whose context is that of the whole server.
@@ -102,11 +92,10 @@ fn clone_state<A: DistributedActor + Clone>(original: &mut dyn AnyActor<A::Syste
 
 /// The owner of the front.
 struct Cloner<S: ActorSystem> {
-    worker_type: &'static ActorType<S>,
     clone: fn(&mut dyn AnyActor<S>) -> Box<CellState<S>>,
     /// `true` while the first job is the hook for starting.
     is_unstarted: AtomicBool,
-    calls: Arc<Calls<S>>,
+    calls: Arc<Clones>,
     parking: Arc<Parking<S>>,
 }
 
@@ -136,6 +125,10 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
         true
     }
 
+    fn guards(&self, _: &MethodInfo) -> bool {
+        true
+    }
+
     fn may_read(&self) -> bool {
         false
     }
@@ -145,18 +138,18 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
     }
 
     fn workers(&self) -> usize {
-        self.calls.workers().len()
+        self.calls.count()
     }
 
     fn free_places(&self, _: &ActorCell<S>) -> usize {
         self.calls.free_places()
     }
 
-    fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
-        self.calls.workers()
+    fn clones(&self) -> Option<&Clones> {
+        Some(&self.calls)
     }
 
-    fn runs_on_part(&self, call: u64) -> bool {
+    fn has_handed_out(&self, call: u64) -> bool {
         self.calls.is_open(call)
     }
 

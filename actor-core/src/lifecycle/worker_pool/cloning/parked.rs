@@ -1,4 +1,4 @@
-//! Lets the reader of a connection hand out its calls itself, so that each needs only the task of its worker.
+//! Lets the reader of a connection hand out its calls itself, so that each needs only its own task.
 //!
 //! Meanwhile the activity of the front is *parked*: it has no task, and ends with the last of these calls. Anything else
 //! that concerns the front, such as a queued job or a stop, gives the activity a task until the server is idle.

@@ -10,11 +10,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use super::{
-    Cloner,
-    call::{new_worker, run_on_clone},
-    calls::{CallKind, Calls},
-};
+use super::Cloner;
 use crate::{
     ActorSystem, MethodInfo, ResultHandler,
     call::{
@@ -23,7 +19,12 @@ use crate::{
         parts::Purpose,
     },
     catch_panic,
-    cell::{ActorCell, ActorType, AnyActor, CellState, Envelope, Job, JobEnd, input_calls::pause_if_unreferenced},
+    cell::{
+        ActorCell, AnyActor, CellState, Envelope, Job, JobEnd,
+        cloned_call::ClonedCall,
+        clones::{CallKind, Clones},
+        input_calls::pause_if_unreferenced,
+    },
 };
 
 /// The future that holds the original while calls run on its clones. To the cell, it is one pending method.
@@ -31,9 +32,8 @@ pub(super) struct ClonerActivity<S: ActorSystem> {
     front: Arc<ActorCell<S>>,
     /// `None` once the state was returned.
     original: Option<Box<CellState<S>>>,
-    worker_type: &'static ActorType<S>,
     clone: fn(&mut dyn AnyActor<S>) -> Box<CellState<S>>,
-    calls: Arc<Calls<S>>,
+    calls: Arc<Clones>,
     next_number: u64,
     /// Marks that have left the queue, so that later jobs need not wait for them. A mark is a job that only marks a
     /// place in the mailbox. Each has the number of the next call, and passes when all calls below it have ended.
@@ -100,12 +100,10 @@ impl<S: ActorSystem> Future for ClonerActivity<S> {
 
 impl<S: ActorSystem> ClonerActivity<S> {
     pub(super) fn new(front: Arc<ActorCell<S>>, owner: &Cloner<S>, original: Box<CellState<S>>) -> Self {
-        let Cloner { worker_type, clone, .. } = *owner;
         Self {
             front,
             original: Some(original),
-            worker_type,
-            clone,
+            clone: owner.clone,
             calls: owner.calls.clone(),
             next_number: 0,
             marks: VecDeque::new(),
@@ -130,13 +128,11 @@ impl<S: ActorSystem> ClonerActivity<S> {
     fn stop(&mut self, stop: Stop, original: &mut CellState<S>) {
         let earlier = mem::replace(&mut self.stop, stop);
         if earlier < stop {
-            for worker in self.calls.workers() {
-                if stop == Stop::Now { worker.stop_itself(stop) } else { worker.mailbox.wake_running() }
-            }
+            if stop == Stop::Now { self.calls.cut() } else { self.calls.wake_all() }
         }
         while let Some(job) = original.first.take().or_else(|| self.any_waiting_job()) {
             let is_needed =
-                stop < Stop::Now && self.front.is_call_of_part(&job) && !self.front.has_condition(job.method());
+                stop < Stop::Now && self.front.is_nested_in_own(&job) && !self.front.has_condition(job.method());
             match job {
                 Envelope::Job(job) if is_needed => self.hand_out(job, original),
                 job => self.front.refuse(job, self.front.stopped()),
@@ -150,7 +146,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
         mailbox.take_aside(|_| true).or_else(|| self.unchecked.pop_front()).or_else(|| mailbox.displace())
     }
 
-    /// Hands out the jobs that can begin now. Returns `true` if the front should look again when the workers have run.
+    /// Hands out the jobs that can begin now. Returns `true` if the front should look again when their tasks have run.
     fn hand_out_jobs(&mut self, original: &mut CellState<S>) -> bool {
         let mut room = self.calls.room();
         let marks = self.marks.len();
@@ -217,16 +213,14 @@ impl<S: ActorSystem> ClonerActivity<S> {
         None
     }
 
-    /// Clones the original, and queues the job with that clone at a worker. A mark is kept until earlier calls have ended.
+    /// Clones the original, and starts a task that runs the job on that clone. A mark is kept until earlier calls have ended.
     fn hand_out(&mut self, job: Box<Job<S>>, original: &mut CellState<S>) {
         let front = &*self.front;
         let method = job.head.method;
         let purpose = job.purpose();
         if purpose == Purpose::Mark {
             // A shutdown begins with a mark, and the methods may wait for `is_stopping`.
-            for worker in &self.calls.workers() {
-                worker.mailbox.wake_running();
-            }
+            self.calls.wake_all();
             return self.marks.push_back((self.next_number, job));
         } else if purpose == Purpose::Input && self.calls.are_all_inputs() {
             // All running calls come from the server's own inputs (streams, futures and timers). If it has no references
@@ -242,8 +236,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
         };
         let has_condition = front.actor_type.has_conditions && front.has_condition(method);
         let kind = CallKind { purpose, has_condition, needs_place: job.needs_place() };
-        let turn = self.calls.add(self.next_number, kind, &|| new_worker(front, self.worker_type, &self.calls));
-        run_on_clone(job, clone, turn);
+        ClonedCall::start(self.front.clone(), &self.calls, self.next_number, kind, job, clone);
         self.next_number += 1;
         if kind.has_condition {
             // The call may have been set aside before the marks came, so they wait for it, too.

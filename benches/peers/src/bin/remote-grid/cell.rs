@@ -19,6 +19,8 @@ pub(crate) struct Cell {
 pub(crate) enum ServerKind {
     /// Runs calls side by side.
     Cloned,
+    /// A cloned server with the option `never_blocks`.
+    NeverBlocks,
     /// Runs one call at a time.
     Actor,
 }
@@ -61,6 +63,7 @@ impl FromStr for Cell {
         };
         let server = match server {
             "cloned" => ServerKind::Cloned,
+            "never_blocks" => ServerKind::NeverBlocks,
             "actor" => ServerKind::Actor,
             _ => return Err(format!("there is no server {server}")),
         };

@@ -2,7 +2,7 @@
 
 use std::future::pending;
 
-use distributed_actor::{ActorRef, Limits, Node};
+use distributed_actor::{ActorRef, Limits, Node, SpawnOptions};
 
 use crate::{
     api::{Api, bytes, labels},
@@ -25,6 +25,7 @@ impl Contender for Ours {
         let node = Node::builder().limits(limits).listen("tcp://127.0.0.1:0").start().await.unwrap();
         let api = match cell.server {
             ServerKind::Cloned => node.spawn_cloned(api),
+            ServerKind::NeverBlocks => node.spawn_cloned_with(api, SpawnOptions::new().never_blocks()),
             ServerKind::Actor => node.spawn(api),
         };
         node.register("api", &api).unwrap();

@@ -43,7 +43,7 @@ impl Contender for Tarpc {
 
     async fn serve(cell: Cell, api: Api) {
         let mutex = match cell.server {
-            ServerKind::Cloned => None,
+            ServerKind::Cloned | ServerKind::NeverBlocks => None,
             ServerKind::Actor => Some(Arc::default()),
         };
         let handler = Handler { api, mutex };
