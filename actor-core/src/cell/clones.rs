@@ -101,6 +101,17 @@ impl Clones {
         state.has_failed
     }
 
+    /// Stores the front's waker until the last call has ended. Returns `false`, and stores nothing, if none runs.
+    pub(crate) fn listen_if_busy(&self, front: &Waker) -> bool {
+        let mut state = lock(&self.state);
+        let is_busy = !state.running.is_empty();
+        if is_busy {
+            state.is_each_end_needed = false;
+            store_waker(&mut state.front, front);
+        }
+        is_busy
+    }
+
     pub(crate) fn wake_front(&self) {
         let front = lock(&self.state).front.take();
         wake_actor(front);

@@ -265,15 +265,11 @@ impl<S: ActorSystem> ClonerActivity<S> {
 
     /// Returns what the activity needs. `waker` is woken when that may have changed.
     pub(super) fn listen(&self, waker: &Waker) -> Need {
-        let is_each_end_needed = false;
-        self.calls.listen(waker, is_each_end_needed);
-        if self.front.mailbox.poll_stop_now(waker) || self.front.mailbox.needs_attention() {
-            Need::Task
-        } else if self.calls.stop_listening_if_idle() {
-            Need::End
-        } else {
-            Need::Nothing
+        let mailbox = &self.front.mailbox;
+        if !self.calls.listen_if_busy(waker) {
+            return if mailbox.needs_attention() { Need::Task } else { Need::End };
         }
+        if mailbox.poll_stop_now(waker) || mailbox.needs_attention() { Need::Task } else { Need::Nothing }
     }
 
     pub(super) fn spawn(self: Box<Self>) {
