@@ -51,7 +51,11 @@ struct ThreadTasks {
 
 #[derive(Default)]
 struct StrandedTasks {
-    unwoken: Mutex<Vec<Waker>>,
+    /// The tasks that wait until the running one has no more methods.
+    held: Mutex<Vec<Waker>>,
+    /// The tasks that wait until all that is ready on the thread has run. A writer collects replies in that way, so the end of
+    /// one call's task must not wake it.
+    later: Mutex<Vec<Waker>>,
     spawned: Mutex<Option<Weak<dyn SpawnedTask>>>,
 }
 
@@ -96,7 +100,7 @@ impl HeldWakes {
     #[cfg(not(target_family = "wasm"))]
     pub(super) fn move_to(&self, list: &mut Vec<Waker>) {
         if HAS_HELD.replace(false) {
-            THREAD.with(|thread| list.append(&mut lock(&thread.stranded.unwoken)));
+            THREAD.with(|thread| list.append(&mut lock(&thread.stranded.held)));
         }
     }
 
@@ -105,7 +109,7 @@ impl HeldWakes {
     pub(super) fn take_from(&self, list: &mut Vec<Waker>) {
         if !list.is_empty() {
             HAS_HELD.set(true);
-            THREAD.with(|thread| lock(&thread.stranded.unwoken).append(list));
+            THREAD.with(|thread| lock(&thread.stranded.held).append(list));
         }
     }
 
@@ -127,7 +131,7 @@ impl Drop for HeldWakes {
         HOLDS_WAKES.set(self.outer);
         if HAS_HELD.replace(false) {
             let outer = HAVE_METHODS_ENDED.replace(true);
-            THREAD.with(|thread| thread.stranded.wake_all());
+            THREAD.with(|thread| wake_listed(&thread.stranded.held));
             HAVE_METHODS_ENDED.set(outer);
         }
     }
@@ -163,7 +167,7 @@ pub fn wake_after_methods(task: Option<Waker>) {
         return task.wake();
     }
     HAS_HELD.set(true);
-    THREAD.with(|thread| lock(&thread.stranded.unwoken).push(task));
+    THREAD.with(|thread| lock(&thread.stranded.held).push(task));
     wake_watchdog();
 }
 
@@ -206,7 +210,7 @@ fn is_one_of_several_workers() -> bool {
 pub fn wake_later(tasks: impl IntoIterator<Item = Waker>) {
     let mut tasks = tasks.into_iter();
     let _ = THREAD.try_with(|thread| {
-        lock(&thread.stranded.unwoken).extend(&mut tasks);
+        lock(&thread.stranded.later).extend(&mut tasks);
         thread.wake_all_later();
     });
     // Tasks are left only if this thread is ending, and has lost its list.
@@ -218,7 +222,7 @@ pub fn wake_later(tasks: impl IntoIterator<Item = Waker>) {
 /// Acts like [`wake_later`], but wakes `task` after all others. So it gets the LIFO slot, and they move to other threads.
 pub(crate) fn wake_later_here(task: Waker) {
     THREAD.with(|thread| {
-        lock(&thread.stranded.unwoken).insert(0, task);
+        lock(&thread.stranded.later).insert(0, task);
         thread.wake_all_later();
     });
 }
@@ -342,23 +346,30 @@ impl ThreadTasks {
 impl StrandedTasks {
     /// Returns `true` if there was a task to wake.
     fn wake_all(&self) -> bool {
-        let mut listed = lock(&self.unwoken);
-        if listed.is_empty() {
-            return false;
-        }
-        // A waker may run any code, so the lock is released first.
-        let mut tasks = mem::take(&mut *listed);
-        drop(listed);
-        while let Some(task) = tasks.pop() {
-            task.wake();
-        }
-        let mut listed = lock(&self.unwoken);
-        // Reuse the allocation.
-        if listed.capacity() == 0 {
-            *listed = tasks;
-        }
-        true
+        let has_held = wake_listed(&self.held);
+        let has_later = wake_listed(&self.later);
+        has_held || has_later
     }
+}
+
+/// Wakes the tasks in a list, the last one first. Returns `true` if there was one.
+fn wake_listed(list: &Mutex<Vec<Waker>>) -> bool {
+    let mut listed = lock(list);
+    if listed.is_empty() {
+        return false;
+    }
+    // A waker may run any code, so the lock is released first.
+    let mut tasks = mem::take(&mut *listed);
+    drop(listed);
+    while let Some(task) = tasks.pop() {
+        task.wake();
+    }
+    let mut listed = lock(list);
+    // Reuse the allocation.
+    if listed.capacity() == 0 {
+        *listed = tasks;
+    }
+    true
 }
 
 impl Wake for StrandedTasks {
