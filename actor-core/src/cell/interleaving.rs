@@ -24,9 +24,7 @@ use super::{
 };
 use crate::{
     ActorSystem,
-    scheduler::{
-        budget::has_budget_remaining, estimate::Estimate, future_set::FutureSet, next_task::wake_actor, pool::note_use,
-    },
+    scheduler::{budget::has_budget_remaining, estimate::Estimate, future_set::FutureSet, next_task::wake_actor},
 };
 
 /// The state of a reentrant actor, and the methods that share it.
@@ -37,16 +35,13 @@ pub(super) struct PendingSet<S: ActorSystem> {
     lent: Arc<dyn LentState<S>>,
     /// Set if the actor has to end.
     end: Option<JobEnd>,
-    /// The thread that has borrowed the set last.
-    thread: usize,
 }
 
 impl<S: ActorSystem> PendingSet<S> {
     /// Takes the set from the mailbox, if a caller may begin another method now.
     #[inline]
     pub(super) fn borrow(cell: &ActorCell<S>) -> Option<Box<Self>> {
-        let mut set = cell.mailbox.borrow_pending()?.downcast::<Self>().ok()?;
-        note_use(&mut set.thread);
+        let set = cell.mailbox.borrow_pending()?.downcast::<Self>().ok()?;
         if set.end.is_none() && set.places_taken() < cell.concurrency().unwrap_or(cell.mailbox.room()) {
             return Some(set);
         }
@@ -163,8 +158,7 @@ pub(super) fn interleave<S: ActorSystem>(
     jobs_max: usize,
 ) -> Ran<S> {
     let Some(lend) = job.method().and_then(|method| cell.entry(method)?.lend?()) else { no_state() };
-    let mut set =
-        PendingSet { jobs: FutureSet::new(), nested: 0, lent: lend.0(&mut *state.actor), end: None, thread: 0 };
+    let mut set = PendingSet { jobs: FutureSet::new(), nested: 0, lent: lend.0(&mut *state.actor), end: None };
     cell.mailbox.begin_shared(None);
     if let Some(concurrency) = cell.concurrency() {
         cell.mailbox.limit_shared(concurrency);

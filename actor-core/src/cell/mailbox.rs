@@ -165,25 +165,21 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     #[cold]
     fn take_in_turn(&self) -> Option<S> {
         let mut pauses = PAUSES_MIN;
-        let mut began = None;
-        let mut state = None;
         for _ in 0..ATTEMPTS {
-            if state.is_some() || self.busy.load(Ordering::Relaxed) {
-                break;
+            if self.busy.load(Ordering::Relaxed) {
+                return None;
             }
-            began.get_or_insert_with(actor_wire::now);
             for _ in 0..pauses {
                 std::hint::spin_loop();
             }
-            state = self.take_unless_needed();
+            if let state @ Some(_) = self.take_unless_needed() {
+                return state;
+            }
             pauses = PAUSES_MAX.min(2 * pauses);
         }
-        crate::scheduler::pool::note_wait(actor_wire::now().saturating_duration_since(began?));
         // The system may have interrupted the thread that has the state. Later callers should not wait for it, too.
-        if state.is_none() {
-            self.busy.store(true, Ordering::Relaxed);
-        }
-        state
+        self.busy.store(true, Ordering::Relaxed);
+        None
     }
 
     #[cfg(loom)]

@@ -22,7 +22,7 @@ use crate::{
         abandon::abandon,
         inline::begin_to_run,
         next_task::{HeldWakes, wake_later_here},
-        pool::{Ready, waited},
+        pool::Ready,
         round::keep_order,
         turns::{TURN_MAX, UNKNOWN_NANOS},
     },
@@ -193,12 +193,9 @@ impl<S: ActorSystem> CellTask<S> for ActorTask<S> {
 impl<S: ActorSystem> Ready for ActorTask<S> {
     fn run(mut self: Box<Self>) -> u32 {
         let began = now();
-        let waited_before = waited();
         let (_, has_yielded) = notice_yield(|| self.work(Runner::Round));
         let took = now().saturating_duration_since(began);
-        // Time in which it has waited for actors on other threads does not make a method long.
-        let computed = took.saturating_sub(waited() - waited_before);
-        self.note_poll_time(computed);
+        self.note_poll_time(took);
         if self.rest.is_some() {
             self.go_on_later(has_yielded);
         }

@@ -1,7 +1,6 @@
 //! The work of a system that is ready, and waits for a thread.
 
 use std::{
-    cell::Cell,
     collections::VecDeque,
     mem,
     ops::RangeInclusive,
@@ -13,11 +12,10 @@ use std::{
             fence,
         },
     },
-    time::Duration,
 };
 
 use actor_wire::{
-    Instant, lock,
+    lock,
     runtime::{Handle, Id, workers},
 };
 use tokio::sync::{SetOnce, watch};
@@ -27,39 +25,8 @@ use super::spare_thread::SpareThread;
 use super::{delegations::Delegations, shelf::Shelf, tick::Ticker, turns::UNKNOWN_NANOS};
 use crate::catch_panic;
 
-/// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
-/// calling one actor are faster on one thread.
-const CONTENDED_TIME: Duration = Duration::from_millis(5);
-/// About how long it takes to fetch an actor from the cache of another core.
-const FETCH_TIME: Duration = Duration::from_nanos(500);
 /// The queues whose memory is kept. A shorter one is not worth the lock, and a longer one has shared its cost among many actors.
 const REUSED_CAPACITIES: RangeInclusive<usize> = 16..=128;
-
-thread_local! {
-    /// How long this thread has waited for actors that ran on other threads.
-    static WAITED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
-}
-
-/// Records that this thread has waited for an actor that ran on another thread.
-pub(crate) fn note_wait(time: Duration) {
-    WAITED.set(WAITED.get().saturating_add(time));
-}
-
-/// Records that this thread uses an actor, and has waited for its memory if `last_thread` was another one.
-#[inline]
-pub(crate) fn note_use(last_thread: &mut usize) {
-    // The address of a thread-local serves as the id of its thread.
-    let this_thread = WAITED.with(|waited| std::ptr::from_ref(waited).addr());
-    if mem::replace(last_thread, this_thread) != this_thread {
-        note_wait(FETCH_TIME);
-    }
-}
-
-/// Returns how long this thread has waited in all.
-/// A round compares this with the time that it has run, and passes the result to `is_contended`.
-pub(crate) fn waited() -> Duration {
-    WAITED.get()
-}
 
 /// Work that waits for its turn, such as a ready actor.
 pub(crate) trait Ready: Send {
@@ -151,8 +118,6 @@ pub(crate) struct PoolState {
     pub(crate) coming: bool,
     /// The number of rounds that have begun.
     pub(crate) rounds: usize,
-    /// See [`ReadyPool::is_contended`].
-    contended_until: Option<Instant>,
     shelves: Vec<ListedShelf>,
     /// Set while tasks wait until the pool is idle.
     idle: Option<Arc<SetOnce<()>>>,
@@ -273,16 +238,6 @@ impl ReadyPool {
         true
     }
 
-    /// Returns `true` if the work is faster on one thread, because most of it is calls of the same actors. A round that
-    /// `has_waited` for such actors during much of its time makes it so for a while.
-    pub(crate) fn is_contended(&self, has_waited: bool, now: Instant) -> bool {
-        let mut shared = self.lock();
-        if has_waited {
-            shared.contended_until = Some(now + CONTENDED_TIME);
-        }
-        shared.contended_until.is_some_and(|until| now < until)
-    }
-
     #[inline]
     pub(crate) fn lock(&self) -> MutexGuard<'_, PoolState> {
         lock(&self.shared)
@@ -320,20 +275,5 @@ impl Eq for ReadyPool {}
 impl std::fmt::Debug for ReadyPool {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Pool")
-    }
-}
-
-#[cfg(all(test, not(loom)))]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn work_stays_on_one_thread_for_a_while_after_a_round_has_waited() {
-        let pool = ReadyPool::default();
-        let now = Instant::now();
-        assert!(!pool.is_contended(false, now));
-        assert!(pool.is_contended(true, now));
-        assert!(pool.is_contended(false, now + CONTENDED_TIME / 2));
-        assert!(!pool.is_contended(false, now + CONTENDED_TIME));
     }
 }

@@ -33,7 +33,7 @@ use super::{
     budget::has_budget_remaining,
     inline::begin_to_run,
     next_task::{HeldWakes, free_next_task, note_possible_wake, wake_later},
-    pool::{PoolState, Queue, Ready, ReadyPool, RoundsLook, current_runtime, join, report_if_idle, waited},
+    pool::{PoolState, Queue, Ready, ReadyPool, RoundsLook, current_runtime, join, report_if_idle},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
 };
@@ -43,8 +43,6 @@ use crate::{ActorSystem, Settings, call::frame::as_method};
 const BACKLOG_MAX: u32 = 50_000;
 /// A round with less waiting work than this joins another one, in nanoseconds.
 const BACKLOG_MIN: u32 = 20_000;
-/// A round joins another one if it waits for actors on other threads for more than its time divided by this.
-const WAITED_SHARE: u32 = 3;
 /// How many actors may wait for a round that has not begun. If there are more, the task that sends to them keeps the
 /// thread, and another thread begins the round.
 const COMING_MAX: usize = 64;
@@ -288,7 +286,6 @@ impl<S: ActorSystem> Round<S> {
     /// Runs ready work. Returns `true` if nothing is left for this round.
     fn run(&self) -> bool {
         keep_order();
-        let mut waited_before = waited();
         let began = now();
         // When the clock was read last.
         let mut looked = began;
@@ -323,15 +320,7 @@ impl<S: ActorSystem> Round<S> {
             let before = mem::replace(&mut looked, now());
             let took = u32::try_from((looked - before).as_nanos()).map_or(spent, |took| took.min(spent));
             // The nanoseconds that the waiting actors will need, if they are like those of this stretch.
-            let mut backlog = (took / turns).saturating_mul(waiting);
-            let waited_now = waited();
-            let has_waited = waited_now - waited_before > (looked - before) / WAITED_SHARE;
-            waited_before = waited_now;
-            // Contended work is faster on one thread. Without a backlog, this round does not split, and may join
-            // another one.
-            if backlog >= BACKLOG_MIN && self.pool.is_contended(has_waited, looked) {
-                backlog = 0;
-            }
+            let backlog = (took / turns).saturating_mul(waiting);
             if backlog > BACKLOG_MAX || self.pool.waiting.load(Relaxed) {
                 let has_too_much = backlog > BACKLOG_MAX && waiting > 1;
                 self.balance(has_too_much);
