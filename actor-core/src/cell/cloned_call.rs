@@ -9,7 +9,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_wire::{drop_safely, now};
+use actor_wire::drop_safely;
 
 use super::{
     ActorCell, AnyActor, AnyWork, CellState, Job, JobEnd, JobHead, PendingMethod,
@@ -62,7 +62,7 @@ impl<S: ActorSystem> ClonedCall<S> {
     ) {
         let run = LongRun {
             method: job.head.method,
-            since: Some(now()),
+            since: None,
             parent: job.head.call.as_ref().and_then(|call| call.header.parent.clone()),
             is_input: kind.purpose == Purpose::Input,
         };

@@ -11,12 +11,15 @@ use std::{
     task::Waker,
 };
 
-use actor_wire::{lock, store_waker};
+use actor_wire::{lock, now, store_waker};
 
-use super::mailbox::LongRun;
+use super::mailbox::{LongRun, blocked_time};
 use crate::{
     call::{parts::Purpose, scope::Named},
-    scheduler::next_task::{wake_actor, wake_after_methods},
+    scheduler::{
+        coarse_clock,
+        next_task::{wake_actor, wake_after_methods},
+    },
 };
 
 /// Maximum number of calls that run at the same time, unless the server sets its concurrency. Further ones wait in the mailbox.
@@ -55,7 +58,10 @@ struct ClonesState {
 }
 
 struct ListedCall {
+    /// Its `since` is set at the call's first await.
     run: LongRun,
+    /// When the call was handed out, on the coarse clock. That times a call which blocks.
+    began: u32,
     /// Set from the call's first await until it is woken here.
     task: Option<Waker>,
     /// `true` if a wake has found no `task`.
@@ -183,7 +189,12 @@ impl Clones {
 
     /// Describes the running calls for tools, the oldest first.
     pub(super) fn runs(&self) -> Vec<LongRun> {
-        lock(&self.state).running.values().map(|call| call.run.clone()).collect()
+        let mut runs = Vec::new();
+        for call in lock(&self.state).running.values() {
+            let since = call.run.since.or_else(|| now().checked_sub(blocked_time(call.began)?));
+            runs.push(LongRun { since, ..call.run.clone() });
+        }
+        runs
     }
 
     pub(crate) fn is_condition_in_use(&self) -> bool {
@@ -202,7 +213,9 @@ impl Clones {
 
     pub(super) fn add(self: &Arc<Self>, number: u64, mut kind: CallKind, run: LongRun) -> CloneTurn {
         let mut state = lock(&self.state);
-        state.running.insert(number, ListedCall { run, task: None, has_missed_wake: false });
+        state
+            .running
+            .insert(number, ListedCall { run, began: coarse_clock::read(), task: None, has_missed_wake: false });
         state.beginning += 1;
         // A server that stops begins the calls of its own methods without a place.
         if state.places == 0 {
@@ -251,6 +264,7 @@ impl CloneTurn {
         let mut state = lock(&self.clones.state);
         let mut has_missed_wake = false;
         if let Some(call) = state.running.get_mut(&self.number) {
+            call.run.since.get_or_insert_with(now);
             store_waker(&mut call.task, task);
             has_missed_wake = mem::take(&mut call.has_missed_wake);
         }

@@ -27,6 +27,7 @@ use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, find};
 pub(crate) use self::{
     backlog::{LongRun, MailboxItem, PackedMessages, Pushed},
     batch::Batch,
+    look::blocked_time,
     shared::NextShared,
 };
 use super::sync::{AtomicBool, AtomicSlot, Mutex, MutexGuard, Ordering, lock};

@@ -4,27 +4,34 @@
 //!
 //! What this assumes of tokio is in `actor_wire::assumptions::tokio`.
 //!
+//! A factor in brackets is what the mechanism gains in that row of the benchmarks: the rate with it over the rate without it, as the
+//! median of 15 pairs of runs. A mechanism for speed has to gain a tenth in some row, or keep a promise.
+//!
 //! # Where work runs
-//! - `estimate` measures the run times of methods, to know which ones are short.
+//! - `estimate` measures the run times of methods, to know which ones are short. Actors share that (11.5 in `savina-fibonacci`).
 //! - `inline` lets a short method run on its caller's task, which saves a message and a task switch.
-//! - `round` runs many ready actors on one task, so that a short message needs no task of its own.
+//! - `round` runs many ready actors on one task, the newest first (2.4 in `savina-fibonacci`).
 //! - `pool` is the global run queue of a system, through which rounds share their work.
 //! - `dispatcher` runs a group of actors on one task or thread, so that they never run at the same time. The end of a
 //!   runtime waits for such threads.
 //!
 //! # Fairness
 //! - `turns` sets the time slices of actors, so that a busy one does not starve others.
-//! - `yielding` makes a busy task yield to timers, sockets and other tasks.
+//! - `yielding` makes a busy task yield to timers, sockets and other tasks, but not too often (1.7 in `grid/ask/1/1/none`).
 //! - `budget` keeps a method from starving because others have spent tokio's cooperative budget.
 //!
 //! # Methods that block
 //! - `watchdog` is a thread that notices a stalled worker, which no task can do.
 //! - `shelf` holds the run queue of a thread, to allow work stealing while a method blocks that thread.
-//! - `next_task` keeps tasks from being stranded in tokio's LIFO slot, from which no other thread can steal.
-//! - `spare_thread` keeps one worker free for connections and timers, and adds threads for the work of pools.
+//! - `next_task` keeps tasks from being stranded in tokio's LIFO slot, from which no other thread can steal. It holds wakes back
+//!   (1.7 in `grid/ask/8/1/short`), for longer after a brief wait (1.3 in `grid/ask/64/1/backend`), but not after a long one
+//!   (1.5 in `grid/ask/8/1/socket`).
+//! - `spare_thread` keeps one worker free for connections and timers, and adds threads for the work of pools. Quick work waits for a
+//!   worker instead (1.2 in `remote-grid/cloned/ask/1/64/get`), and replies wait for each other
+//!   (1.4 in `remote-grid-one-worker/cloned/ask/1/64/profiles:50`).
 //!
 //! # Time
-//! - `tick` is one timer for all calls that wait briefly, because a timer for each would cost more than the call.
+//! - `tick` is one timer for all calls that wait briefly, in place of a timer for each (1.2 in `grid/ask/64/8/backend`).
 //! - `coarse_clock` is cheap enough for each method to note when it began, so that stuck ones can be listed.
 //! - `alarm` provides timers for threads without a runtime.
 //!
@@ -37,6 +44,15 @@
 //! # Many futures on one task
 //! - `future_set` replaces `FuturesUnordered`, to keep its crates out of users' builds.
 //! - `woken_queue` records which futures were woken, so that their task polls only those.
+//!
+//! # Mechanisms for speed in other folders
+//! - `cell/caller_polled.rs` leaves a waiting method on its caller's task (2.6 in `grid/ask/1/1/backend`).
+//! - `Mailbox::take_in_turn` spins while another caller has the state (5.5 in `grid/ask/8/1/none`).
+//! - `cell/mailbox/batch.rs` takes several messages under one lock (1.1 in `grid/tell/8/1/none`).
+//! - `cell/spare.rs` reuses the memory of actors (2.7 in `savina-creation`) and of futures (1.3 in `savina-ring_async`).
+//! - `call/awake.rs` keeps a thread in `block_on` awake for its reply (1.5 in `grid/main/1/1/short`).
+//! - `codec/named/` of `actor-wire` has second paths for structures (1.3), scalars (1.2) and short strings (1.07), all in
+//!   `remote-grid-one-worker/actor/ask/1/64/profiles:50`.
 
 pub(crate) mod abandon;
 pub(crate) mod actor_runtime;

@@ -25,20 +25,10 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.began.store(coarse_clock::read(), Relaxed);
     }
 
-    /// Records that no method runs, so that `blocked` reports none.
+    /// Records that no method runs, so that none is reported as blocked.
     #[inline]
     pub(crate) fn method_has_ended(&self) {
         self.began.store(0, Relaxed);
-    }
-
-    /// Returns how long ago the running method began, if that is at least `BLOCKED_MIN`.
-    fn blocked(&self) -> Option<Duration> {
-        let began = self.began.load(Relaxed);
-        if began == 0 {
-            return None;
-        }
-        let time = coarse_clock::since(began);
-        if time >= BLOCKED_MIN { Some(time) } else { None }
     }
 
     /// Adds a running method that waits for something. Returns its number.
@@ -105,7 +95,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Returns `true` if jobs wait, or a running method waits for something or blocks.
     pub(crate) fn may_be_stuck(&self) -> bool {
         let inner = self.lock();
-        self.blocked().is_some()
+        blocked_time(self.began.load(Relaxed)).is_some()
             || inner.backlog.as_ref().is_some_and(|backlog| !backlog.queue.is_empty() || !backlog.runs.is_empty())
     }
 
@@ -118,7 +108,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         if_busy: &dyn Fn() -> Option<Methods>,
     ) -> ActorState<Id> {
         let latest = self.latest.load(Relaxed);
-        let blocked = self.blocked();
+        let blocked = blocked_time(self.began.load(Relaxed));
         let mut queue = 0;
         let mut oldest = None;
         let mut jobs = Vec::new();
@@ -154,4 +144,13 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
         ActorState { queue, oldest, mailbox_length_max: self.capacity, running, waiting, links: Vec::new() }
     }
+}
+
+/// Returns how long ago a method `began` on the coarse clock, if that is at least `BLOCKED_MIN`. 0 stands for no method.
+pub(crate) fn blocked_time(began: u32) -> Option<Duration> {
+    if began == 0 {
+        return None;
+    }
+    let time = coarse_clock::since(began);
+    if time >= BLOCKED_MIN { Some(time) } else { None }
 }

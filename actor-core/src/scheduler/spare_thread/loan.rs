@@ -4,13 +4,14 @@
 
 use std::{
     mem,
-    sync::{Arc, Mutex},
+    sync::Arc,
     task::{Context, Poll, Waker},
 };
 
-use actor_wire::lock;
-
-use crate::{BoxFuture, catch_panic};
+use crate::{
+    BoxFuture, catch_panic,
+    cell::sync::{Mutex, lock},
+};
 
 /// The task's side of a loan. Dropping it drops the work, at once or after a poll that has begun.
 pub(super) struct Lender(Arc<Mutex<Loan>>);
@@ -90,5 +91,72 @@ impl LentWork {
             _ => loan.stage = LoanStage::Ended,
         }
         Some(loan.task.clone())
+    }
+}
+
+#[cfg(all(test, loom))]
+mod loom_tests {
+    use std::{future::poll_fn, task::Wake};
+
+    use loom::thread;
+
+    use super::*;
+    use crate::cell::sync::{AtomicBool, Ordering::SeqCst};
+
+    struct Woken(AtomicBool);
+
+    impl Wake for Woken {
+        fn wake(self: Arc<Self>) {
+            self.0.store(true, SeqCst);
+        }
+    }
+
+    /// Polls the work on an added thread, or gives it back.
+    fn serve(lent: LentWork, is_polled: bool) {
+        if is_polled { actor_wire::wake(lent.poll()) } else { lent.give_back() }
+    }
+
+    #[test]
+    fn loom_work_that_is_woken_while_it_is_lent_gets_another_poll() {
+        for is_polled in [true, false] {
+            loom::model(move || {
+                let woken = Arc::new(Woken(AtomicBool::new(false)));
+                let task = Waker::from(woken.clone());
+                let has_event = Arc::new(AtomicBool::new(false));
+                let of_work = has_event.clone();
+                let work = poll_fn(move |_| if of_work.swap(false, SeqCst) { Poll::Ready(()) } else { Poll::Pending });
+                let (lender, lent) = lend(Box::pin(work), &task);
+                let queue = thread::spawn(move || serve(lent, is_polled));
+                // The event wakes the task, which looks for its work.
+                has_event.swap(true, SeqCst);
+                let returned = lender.poll_return(&task);
+                queue.join().unwrap();
+                if returned.is_pending() {
+                    assert!(woken.0.load(SeqCst));
+                    assert!(lender.poll_return(&task).is_ready());
+                }
+            });
+        }
+    }
+
+    #[test]
+    fn loom_work_ends_with_its_task_wherever_it_is() {
+        for is_polled in [true, false] {
+            loom::model(move || {
+                let owned = Arc::new(());
+                let of_work = owned.clone();
+                let work = async move {
+                    std::future::pending::<()>().await;
+                    drop(of_work);
+                };
+                let (lender, lent) = lend(Box::pin(work), Waker::noop());
+                let loan = lent.0.clone();
+                let queue = thread::spawn(move || serve(lent, is_polled));
+                drop(lender);
+                queue.join().unwrap();
+                assert_eq!(Arc::strong_count(&owned), 1);
+                drop(loan);
+            });
+        }
     }
 }

@@ -101,10 +101,10 @@ struct Cloner<S: ActorSystem> {
 
 impl<S: ActorSystem> Cloner<S> {
     /// Begins an activity, if the front is idle.
-    fn activity_of_idle(&self, cell: &ActorCell<S>) -> Option<Box<ClonerActivity<S>>> {
+    fn activity_of_idle(&self, cell: &ActorCell<S>) -> Option<ClonerActivity<S>> {
         let front = cell.me.upgrade()?;
         let original = cell.mailbox.take_for_later()?;
-        Some(Box::new(ClonerActivity::new(front, self, original)))
+        Some(ClonerActivity::new(front, self, original))
     }
 }
 

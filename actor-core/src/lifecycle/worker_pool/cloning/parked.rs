@@ -18,7 +18,7 @@ use crate::{ActorSystem, scheduler::next_task::have_methods_ended};
 pub(super) struct Parking<S: ActorSystem>(Mutex<ParkingState<S>>);
 
 struct ParkingState<S: ActorSystem> {
-    activity: Option<Box<ClonerActivity<S>>>,
+    activity: Option<ClonerActivity<S>>,
     /// `true` if a wake has not found the activity, which a reader may have had.
     has_missed_wake: bool,
 }
@@ -29,12 +29,12 @@ impl<S: ActorSystem> Parking<S> {
     }
 
     /// Takes the activity, which has to be [parked](Self::park) again.
-    pub(super) fn take(&self) -> Option<Box<ClonerActivity<S>>> {
+    pub(super) fn take(&self) -> Option<ClonerActivity<S>> {
         lock(&self.0).activity.take()
     }
 
     /// Parks the activity, unless it needs a task or is over.
-    pub(super) fn park(self: &Arc<Self>, activity: Box<ClonerActivity<S>>) {
+    pub(super) fn park(self: &Arc<Self>, activity: ClonerActivity<S>) {
         let waker = Waker::from(self.clone());
         loop {
             match activity.listen(&waker) {

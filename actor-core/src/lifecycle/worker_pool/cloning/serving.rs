@@ -272,8 +272,8 @@ impl<S: ActorSystem> ClonerActivity<S> {
         if mailbox.poll_stop_now(waker) || mailbox.needs_attention() { Need::Task } else { Need::Nothing }
     }
 
-    pub(super) fn spawn(self: Box<Self>) {
-        self.front.clone().go_on_in_task(Box::into_pin(self));
+    pub(super) fn spawn(self) {
+        self.front.clone().go_on_in_task(Box::pin(self));
     }
 
     pub(super) fn end(mut self) {
