@@ -18,7 +18,6 @@ use super::{
     plain_ends::PlainEnd,
     references::References,
     resigned::resign,
-    spawning::CellTask,
     task::{ActorTask, Rest},
 };
 use crate::{

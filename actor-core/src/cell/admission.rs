@@ -18,7 +18,6 @@ use super::{
     mailbox::{PackedMessages, Pushed, Sent},
     ready::start,
     running_job::RunningJob,
-    spawning::CellTask,
     task::ActorTask,
 };
 use crate::{

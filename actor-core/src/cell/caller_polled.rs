@@ -28,7 +28,6 @@ use super::{
     pending_job::PendingJob,
     running_job::{Interruption, RunningJob},
     spare,
-    spawning::CellTask,
     task::{ActorTask, Rest},
 };
 use crate::{

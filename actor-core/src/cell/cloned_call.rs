@@ -20,11 +20,10 @@ use super::{
     mailbox::LongRun,
     nothing,
     running_job::RunningJob,
-    spawning::CellTask,
     task::Rest,
 };
 use crate::{
-    ActorSystem, BoxFuture, MethodInfo,
+    ActorSystem, BoxFuture,
     call::{
         frame::{MethodKind, as_method},
         parts::Purpose,
@@ -66,8 +65,31 @@ impl<S: ActorSystem> ClonedCall<S> {
             parent: job.head.call.as_ref().and_then(|call| call.header.parent.clone()),
             is_input: kind.purpose == Purpose::Input,
         };
+        let line = server.line_at(Arc::as_ptr(&server).addr(), job.head.method);
         let turn = clones.add(number, kind, run);
-        Self { stage: Stage::Queued(job, clone), server, turn }.spawn();
+        let call = Self { stage: Stage::Queued(job, clone), server: server.clone(), turn };
+        server.spawn_task(line, call.run());
+    }
+
+    /// Returns the future of the task.
+    fn run(self) -> impl Future<Output = ()> + Send {
+        let mut call = Some(self);
+        poll_fn(move |cx| {
+            let Some(this) = &mut call else { return Poll::Ready(()) };
+            let settings = this.server.system.settings();
+            begin_to_run(settings.pool.as_deref());
+            // The reply and the front are woken when the call is gone, and can then do their work on this task.
+            let _held = HeldWakes::for_call(settings);
+            if !this.turn.is_cut() {
+                let _long = if this.server.never_blocks() { None } else { Some(run_long(&this.server.system)) };
+                as_method(|| this.advance(cx));
+            }
+            if matches!(this.stage, Stage::Waiting(_)) && !this.turn.is_cut() {
+                return Poll::Pending;
+            }
+            as_method(|| call = None);
+            Poll::Ready(())
+        })
     }
 
     /// Goes on until the method waits or has ended.
@@ -108,40 +130,6 @@ impl<S: ActorSystem> ClonedCall<S> {
         let mut job = RunningJob::new(method, queued.head.kind);
         job.frame.is_on_clone = true;
         server.run_alone(clone, queued, &mut job, estimate, Runner::Task(cx.waker()), None)
-    }
-}
-
-impl<S: ActorSystem> CellTask<S> for ClonedCall<S> {
-    fn cell(&self) -> &Arc<ActorCell<S>> {
-        &self.server
-    }
-
-    fn method(&self) -> Option<&'static MethodInfo> {
-        if let Stage::Queued(job, _) = &self.stage { job.head.method } else { None }
-    }
-
-    fn server_address(&self) -> Option<usize> {
-        Some(Arc::as_ptr(&self.server).addr())
-    }
-
-    fn run(self) -> impl Future<Output = ()> + Send {
-        let mut call = Some(self);
-        poll_fn(move |cx| {
-            let Some(this) = &mut call else { return Poll::Ready(()) };
-            let settings = this.server.system.settings();
-            begin_to_run(settings.pool.as_deref());
-            // The reply and the front are woken when the call is gone, and can then do their work on this task.
-            let _held = HeldWakes::for_call(settings);
-            if !this.turn.is_cut() {
-                let _long = if this.server.never_blocks() { None } else { Some(run_long(&this.server.system)) };
-                as_method(|| this.advance(cx));
-            }
-            if matches!(this.stage, Stage::Waiting(_)) && !this.turn.is_cut() {
-                return Poll::Pending;
-            }
-            as_method(|| call = None);
-            Poll::Ready(())
-        })
     }
 }
 

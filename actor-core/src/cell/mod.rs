@@ -44,7 +44,6 @@ pub(crate) mod resigned;
 pub(crate) mod running_job;
 mod scheduling;
 pub(crate) mod spare;
-mod spawning;
 mod state;
 pub(crate) mod sync;
 mod task;

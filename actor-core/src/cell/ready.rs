@@ -5,7 +5,6 @@ use std::sync::Arc;
 use super::{
     ActorCell, CellState, DropState, Envelope,
     activity::{Runner, TurnEnd},
-    spawning::CellTask,
     task::ActorTask,
 };
 use crate::{

@@ -1,20 +1,26 @@
 //! Chooses where an actor runs, and keeps the run times of its methods, on which that choice depends.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use actor_wire::{lock, runtime::try_id};
 
 use super::{
     ActorCell, CellState, Envelope, MessageInfo, PendingMethod,
-    spawning::CellTask,
     task::{ActorTask, Rest},
 };
 #[cfg(not(target_family = "wasm"))]
-use crate::scheduler::spare_thread::{LineId, keep_spare};
+use crate::scheduler::spare_thread::keep_spare;
 use crate::{
     ActorSystem, BoxFuture, CallSide, Dispatcher, MethodInfo,
     scheduler::{
         estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
+        next_task::{SpawnedTask, has_other_workers, note_task},
         pool::Ready,
         round::{is_here, submit, submit_elsewhere},
+        turns::LineId,
     },
 };
 
@@ -89,27 +95,43 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Runs a task of the actor, on its dispatcher if it has one. Without a runtime the task is dropped.
     pub(crate) fn run_task(&self, task: BoxFuture<'static, ()>) {
-        let server = self.owner().and_then(|owner| owner.server_address());
-        self.run_task_for(server, None, task);
+        self.run_task_in(self.line(None), task);
     }
 
-    /// Runs a task that begins with `method`, if that is known. `server` is set if the task may need an added thread.
+    /// Runs a task that begins with a method, so that a thread which blocks next does not hold it up.
+    pub(super) fn spawn_task(self: Arc<Self>, line: Option<LineId>, task: impl Future<Output = ()> + Send + 'static) {
+        // A tokio worker keeps a newly spawned task for itself. That cannot happen outside a task.
+        let may_be_stranded = has_other_workers(self.system.settings()) && try_id().is_some();
+        if self.dispatcher().is_some() || !may_be_stranded {
+            return self.run_task_in(line, Box::pin(task));
+        }
+        let unstarted = Arc::new(UnstartedTask { work: Mutex::new(Some((self.clone(), task))), line });
+        note_task(Arc::downgrade(&unstarted) as _);
+        let starting = async move {
+            let Some((_, task)) = lock(&unstarted.work).take() else { return };
+            drop(unstarted);
+            task.await;
+        };
+        self.run_task_in(line, Box::pin(starting));
+    }
+
+    /// Returns where a task of this cell waits for a thread, if the cell is a worker that may block.
+    pub(super) fn line(&self, method: Option<&MethodInfo>) -> Option<LineId> {
+        self.line_at(self.owner()?.server_address()?, method)
+    }
+
+    pub(super) fn line_at(&self, server: usize, method: Option<&MethodInfo>) -> Option<LineId> {
+        if self.never_blocks() { None } else { Some(LineId { server, method: method.map(MethodInfo::hash) }) }
+    }
+
     #[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a page adds no threads"))]
-    pub(super) fn run_task_for(
-        &self,
-        server: Option<usize>,
-        method: Option<&'static MethodInfo>,
-        task: BoxFuture<'static, ()>,
-    ) {
+    fn run_task_in(&self, line: Option<LineId>, task: BoxFuture<'static, ()>) {
         let _runtime = self.enter_runtime();
         if let Some(dispatcher) = self.dispatcher() {
             return dispatcher.execute(&self.system, task);
         }
         #[cfg(not(target_family = "wasm"))]
-        if let Some(server) = server
-            && !self.never_blocks()
-        {
-            let line = LineId { server, method: method.map(MethodInfo::hash) };
+        if let Some(line) = line {
             return drop(self.system.execute(keep_spare(self.system.unguarded(), task, line)));
         }
         drop(self.system.execute(task));
@@ -180,5 +202,18 @@ impl<S: ActorSystem> ActorCell<S> {
         if let Some(statistics) = self.system.statistics() {
             statistics.count(method, CallSide::Callee);
         }
+    }
+}
+
+/// Holds the work until its task is first polled. If that task is stranded, the watchdog moves the work to another one.
+struct UnstartedTask<S: ActorSystem, F> {
+    work: Mutex<Option<(Arc<ActorCell<S>>, F)>>,
+    line: Option<LineId>,
+}
+
+impl<S: ActorSystem, F: Future<Output = ()> + Send + 'static> SpawnedTask for UnstartedTask<S, F> {
+    fn spawn_again(&self) {
+        let Some((cell, task)) = lock(&self.work).take() else { return };
+        cell.run_task_in(self.line, Box::pin(task));
     }
 }

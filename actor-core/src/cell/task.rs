@@ -14,9 +14,9 @@ use std::{
 
 use actor_wire::{drop_safely, now};
 
-use super::{ActorCell, CellState, Envelope, PendingMethod, activity::Runner, spawning::CellTask};
+use super::{ActorCell, CellState, Envelope, PendingMethod, activity::Runner};
 use crate::{
-    ActorSystem, MethodInfo, Terminated,
+    ActorSystem, Terminated,
     call::frame::{as_method, notice_yield},
     scheduler::{
         abandon::abandon,
@@ -57,6 +57,50 @@ impl<S: ActorSystem> ActorTask<S> {
         let is_short = false;
         cell.mailbox.begins(is_short);
         Self { cell, rest: Some(rest), short_polls_needed: 0 }
+    }
+
+    /// Starts the task. Without a runtime it is dropped, which fails the calls and ends the actor.
+    pub(super) fn spawn(self) {
+        let method = match &self.rest {
+            Some(Rest::Jobs(state)) => state.first.as_ref().and_then(Envelope::method),
+            _ => None,
+        };
+        self.cell.clone().spawn_task(self.cell.line(method), self.run());
+    }
+
+    /// Returns the future of the task.
+    pub(super) fn run(self) -> impl Future<Output = ()> + Send {
+        let mut task = Some(self);
+        poll_fn(move |cx| {
+            let Some(this) = &mut task else { return Poll::Ready(()) };
+            let held = this.begin_poll();
+            let began = if this.short_polls_needed > 0 { Some(now()) } else { None };
+            let (_, has_yielded) = notice_yield(|| as_method(|| this.work(Runner::Task(cx.waker()))));
+            if let Some(began) = began {
+                this.note_poll_time(now().saturating_duration_since(began));
+            }
+            if has_yielded && this.fits_round() {
+                if let Some(task) = task.take() {
+                    task.join_round();
+                }
+                return Poll::Ready(());
+            }
+            match this.rest {
+                Some(Rest::Method(_) | Rest::Waiting(_)) => {}
+                // Continue after timers, sockets and other tasks have had their turn.
+                Some(Rest::Jobs(_)) => wake_later_here(cx.waker().clone()),
+                None => {
+                    // Release the cell before dropping `held` wakes the callers, so that they do not find this
+                    // reference to it.
+                    task = None;
+                    return Poll::Ready(());
+                }
+            }
+            if let Some(held) = held {
+                held.wake_beside_actor();
+            }
+            Poll::Pending
+        })
     }
 
     /// Prepares this thread for a poll of the task. The result holds back the wakes of callers, to wake them together.
@@ -137,55 +181,6 @@ impl<S: ActorSystem> ActorTask<S> {
             self.rest = turn.rest;
             may_begin_jobs = false;
         }
-    }
-}
-
-impl<S: ActorSystem> CellTask<S> for ActorTask<S> {
-    fn cell(&self) -> &Arc<ActorCell<S>> {
-        &self.cell
-    }
-
-    fn method(&self) -> Option<&'static MethodInfo> {
-        let Some(Rest::Jobs(state)) = &self.rest else { return None };
-        state.first.as_ref().and_then(Envelope::method)
-    }
-
-    fn server_address(&self) -> Option<usize> {
-        self.cell.owner()?.server_address()
-    }
-
-    fn run(self) -> impl Future<Output = ()> + Send {
-        let mut task = Some(self);
-        poll_fn(move |cx| {
-            let Some(this) = &mut task else { return Poll::Ready(()) };
-            let held = this.begin_poll();
-            let began = if this.short_polls_needed > 0 { Some(now()) } else { None };
-            let (_, has_yielded) = notice_yield(|| as_method(|| this.work(Runner::Task(cx.waker()))));
-            if let Some(began) = began {
-                this.note_poll_time(now().saturating_duration_since(began));
-            }
-            if has_yielded && this.fits_round() {
-                if let Some(task) = task.take() {
-                    task.join_round();
-                }
-                return Poll::Ready(());
-            }
-            match this.rest {
-                Some(Rest::Method(_) | Rest::Waiting(_)) => {}
-                // Continue after timers, sockets and other tasks have had their turn.
-                Some(Rest::Jobs(_)) => wake_later_here(cx.waker().clone()),
-                None => {
-                    // Release the cell before dropping `held` wakes the callers, so that they do not find this
-                    // reference to it.
-                    task = None;
-                    return Poll::Ready(());
-                }
-            }
-            if let Some(held) = held {
-                held.wake_beside_actor();
-            }
-            Poll::Pending
-        })
     }
 }
 

@@ -14,7 +14,7 @@ use std::{
 
 use actor_wire::Instant;
 
-use super::lines::LineId;
+use crate::scheduler::turns::LineId;
 
 /// The threads that may work while none is stuck. One would be enough, but it often gets the core of a busy worker.
 const WORKING_MIN: usize = 2;

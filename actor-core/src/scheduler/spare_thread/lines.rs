@@ -6,14 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-/// Names the line of a worker's task.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct LineId {
-    /// An address that all workers of one pool or cloned server share.
-    pub(crate) server: usize,
-    /// The hash of the method with which the task begins, if that is known.
-    pub(crate) method: Option<u64>,
-}
+use crate::scheduler::turns::LineId;
 
 pub(super) struct Lines<T> {
     /// The lines that have work or threads.

@@ -21,10 +21,9 @@ use std::{
 
 use actor_wire::assumptions::tokio::is_worker;
 
-pub(crate) use self::lines::LineId;
 pub(super) use self::queue::SpareThread;
 use self::{loan::Lender, queue::Polled};
-use super::{actor_runtime::ActorRuntime, pool::PoolRuntime};
+use super::{actor_runtime::ActorRuntime, pool::PoolRuntime, turns::LineId};
 use crate::{ActorSystem, BoxFuture, Settings};
 
 /// Returns a task that runs `work`, but not on the last worker of its runtime. There it waits in `line`.

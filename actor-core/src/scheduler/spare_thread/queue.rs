@@ -17,12 +17,15 @@ use actor_wire::{
 
 use super::{
     added::{AddedThread, AddedThreads, Helper, RunningPoll},
-    lines::{LineId, Lines},
+    lines::Lines,
     loan::{Lender, LentWork, lend},
 };
 use crate::{
     ActorSystem, BoxFuture, catch_panic,
-    scheduler::next_task::{HeldWakes, note_poll, release_stranded, wake_after_methods},
+    scheduler::{
+        next_task::{HeldWakes, note_poll, release_stranded, wake_after_methods},
+        turns::LineId,
+    },
 };
 
 /// After a shorter poll, the queue waits for a worker. That is sooner than another thread would wake up.
