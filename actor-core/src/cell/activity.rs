@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{Instant, drop_safely, now};
+use actor_wire::{drop_safely, now};
 
 use super::{
     ActorCell, CellState, Envelope, Invoking, Job, JobEnd, JobHead, MessageInfo, NextMessage, PendingMethod,
@@ -134,7 +134,7 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             state.first = None;
             // `restore` returns the state only if more jobs or a stop have arrived meanwhile.
-            state = match self.run_job(state, Envelope::Message(message), estimate, &mut turn, None) {
+            state = match self.run_job(state, Envelope::Message(message), estimate, &mut turn) {
                 Ok((state, JobEnd::Done)) => match self.mailbox.restore(state) {
                     Some(state) => state,
                     None => return turn.over(),
@@ -142,7 +142,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 ran => return self.interrupt(ran, turn),
             };
         }
-        self.work_on(state, turn, None)
+        self.work_on(state, turn)
     }
 
     /// Goes on after a method that has waited. `nanos` is what the turn has taken so far.
@@ -156,21 +156,14 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> TurnEnd<S> {
         let turn = TurnProgress { nanos, has_waited: true, ..TurnProgress::new(runner) };
         match end {
-            // Conditions are user code, which runs before the next job and may take long.
-            JobEnd::DoneAt(ended) if !self.actor_type.has_conditions => self.work_on(state, turn, Some(ended)),
-            JobEnd::Done | JobEnd::DoneAt(_) => self.work_on(state, turn, None),
+            JobEnd::Done => self.work_on(state, turn),
             JobEnd::Panicked | JobEnd::StoppedNow => self.end(state, &end, turn),
         }
     }
 
-    /// Runs jobs until none is left, or until other actors have to run. `time` is set if the clock was just read.
+    /// Runs jobs until none is left, or until other actors have to run.
     #[inline(never)]
-    fn work_on(
-        self: &Arc<Self>,
-        mut state: Box<CellState<S>>,
-        mut turn: TurnProgress<'_>,
-        mut time: Option<Instant>,
-    ) -> TurnEnd<S> {
+    fn work_on(self: &Arc<Self>, mut state: Box<CellState<S>>, mut turn: TurnProgress<'_>) -> TurnEnd<S> {
         let mut taken = None;
         loop {
             // With conditions, even a job that is already chosen may have to be set aside.
@@ -202,7 +195,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 };
             }
             let Some(first) = state.first.take() else { continue };
-            state = match self.run_job(state, first, estimate, &mut turn, time.take()) {
+            state = match self.run_job(state, first, estimate, &mut turn) {
                 Ok((state, JobEnd::Done)) => state,
                 ran => {
                     self.mailbox.put_back(&mut taken);
@@ -316,7 +309,6 @@ impl<S: ActorSystem> ActorCell<S> {
         first: Envelope<S>,
         estimate: Estimate,
         turn: &mut TurnProgress<'_>,
-        time: Option<Instant>,
     ) -> Ran<S> {
         let is_short = estimate.mode != RunMode::Schedule;
         // The actor's own task keeps the state for long, however short its jobs are.
@@ -329,7 +321,7 @@ impl<S: ActorSystem> ActorCell<S> {
             Envelope::Message(message) if estimate.mode == RunMode::Inline => {
                 self.run_message(state, message, RunMode::Inline, turn.runner)
             }
-            first => self.run_apart(state, first, estimate, turn.runner, time),
+            first => self.run_apart(state, first, estimate, turn.runner),
         }
     }
 
@@ -341,7 +333,6 @@ impl<S: ActorSystem> ActorCell<S> {
         first: Envelope<S>,
         estimate: Estimate,
         runner: Runner<'_>,
-        time: Option<Instant>,
     ) -> Ran<S> {
         let _method = self.prepare_thread(first.method(), estimate);
         match first {
@@ -349,7 +340,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 let mode = self.mode_of(Some(message.method), estimate);
                 self.run_message(state, message, mode, runner)
             }
-            Envelope::Job(queued) => self.run_queued(state, queued, estimate, runner, time),
+            Envelope::Job(queued) => self.run_queued(state, queued, estimate, runner),
         }
     }
 
@@ -440,14 +431,13 @@ impl<S: ActorSystem> ActorCell<S> {
         queued: Box<Job<S>>,
         estimate: Estimate,
         runner: Runner<'_>,
-        time: Option<Instant>,
     ) -> Ran<S> {
         let JobHead { method, kind, .. } = queued.head;
         if kind == MethodKind::Shared && method.is_some() {
             let jobs_max = self.turn_length_max() / SHORT_TO_LONG;
             return interleave(self, state, queued.into(), jobs_max);
         }
-        self.run_alone(state, queued, &mut RunningJob::new(method, kind), estimate, runner, time)
+        self.run_alone(state, queued, &mut RunningJob::new(method, kind), estimate, runner)
     }
 
     /// Runs or begins a boxed job that has `state` to itself, as `job`. Drops it if it has expired or was cancelled.
@@ -458,12 +448,11 @@ impl<S: ActorSystem> ActorCell<S> {
         job: &mut RunningJob,
         estimate: Estimate,
         runner: Runner<'_>,
-        time: Option<Instant>,
     ) -> Ran<S> {
         let JobHead { method, kind, .. } = queued.head;
         // A call that may wait is measured the first time, whatever other actors know.
         let mode = if kind == MethodKind::Sync { self.mode_of(method, estimate) } else { estimate.mode };
-        if !job.begin_queued(self, &mut queued.head, mode.measured(), time) {
+        if !job.begin_queued(self, &mut queued.head, mode.measured()) {
             drop_safely(queued);
             return Ok((state, JobEnd::Done));
         }

@@ -14,8 +14,6 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use actor_wire::now;
-
 use super::{
     ActorCell, AnyActor, CellState, JobEnd, PendingMethod,
     access::{Access, Held, Returning, no_state},
@@ -240,12 +238,7 @@ impl<S: ActorSystem> Future for Alone<S> {
         let pending = &mut self.0;
         let returning = Returning::expect();
         let (Poll::Ready(ran), Some(state)) = (pending.poll(cx), returning.take()) else { return Poll::Pending };
-        let ended = now();
-        pending.job.ends_at(ended);
-        Poll::Ready(match pending.cell.end_alone(state, &mut pending.job, ran) {
-            (state, JobEnd::Done) => (state, JobEnd::DoneAt(ended)),
-            interrupted => interrupted,
-        })
+        Poll::Ready(pending.cell.end_alone(state, &mut pending.job, ran))
     }
 }
 

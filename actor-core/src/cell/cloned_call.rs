@@ -129,7 +129,7 @@ impl<S: ActorSystem> ClonedCall<S> {
         }
         let mut job = RunningJob::new(method, queued.head.kind);
         job.frame.is_on_clone = true;
-        server.run_alone(clone, queued, &mut job, estimate, Runner::Task(cx.waker()), None)
+        server.run_alone(clone, queued, &mut job, estimate, Runner::Task(cx.waker()))
     }
 }
 

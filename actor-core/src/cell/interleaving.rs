@@ -85,7 +85,7 @@ impl<S: ActorSystem> PendingSet<S> {
         let mut job = RunningJob::new(queued.head.method, queued.head.kind);
         let estimate = queued.head.method.map_or(Estimate::UNKNOWN, |method| cell.estimate(method));
         let _method = cell.prepare_thread(queued.head.method, estimate);
-        if job.begin_queued(cell, &mut queued.head, estimate.mode.measured(), None) {
+        if job.begin_queued(cell, &mut queued.head, estimate.mode.measured()) {
             return cell.begin_shared(self, &mut job, &mut Some(queued));
         }
         drop_safely(queued);

@@ -117,19 +117,16 @@ impl RunningJob {
     }
 
     /// Begins a job from the mailbox. Returns `false` if the call has expired, was cancelled, or has waited too long.
-    ///
-    /// `time` is set if the clock was just read.
     #[inline(never)]
     pub(super) fn begin_queued<S: ActorSystem>(
         &mut self,
         cell: &ActorCell<S>,
         job: &mut JobHead,
         measured: Option<Measured>,
-        time: Option<Instant>,
     ) -> bool {
         let mut call = job.call.take();
         if call.as_ref().is_some_and(|call| call.header.deadline.is_some() || call.arrived.is_some()) {
-            self.began = Some(time.unwrap_or_else(now));
+            self.began = Some(now());
         }
         let began_late = call.as_ref().zip(self.began).is_some_and(|(call, now)| is_late(&call.header, now));
         if let Some(Err(error)) = call.as_deref().map(|call| is_wanted(cell, call, self.began, began_late)) {

@@ -9,7 +9,7 @@ use std::{
     task::Context,
 };
 
-use actor_wire::{Instant, drop_safely};
+use actor_wire::drop_safely;
 
 use super::{ActorCell, Envelope, Job, Remains, access::Held, clones::Clones, mailbox::PackedMessages, nothing, spare};
 use crate::{
@@ -249,8 +249,6 @@ pub(crate) type PendingMethod<S> = BoxFuture<'static, (Box<CellState<S>>, JobEnd
 pub(crate) enum JobEnd {
     /// The actor goes on.
     Done,
-    /// The actor goes on after a job that has waited. Its next job begins at this time, and need not read the clock.
-    DoneAt(Instant),
     /// The actor ends with the job.
     Panicked,
     /// The actor was asked to end.
