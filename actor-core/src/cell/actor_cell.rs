@@ -36,13 +36,8 @@ use crate::{
         options::CellOptions,
     },
     scheduler::{
-        abandon::DropInLoop,
-        actor_runtime::ActorRuntime,
-        delegations::Delegations,
-        estimate::Estimates,
-        inline::may_run_inline,
-        pool::RunOnce,
-        round::{is_here, submit},
+        abandon::DropInLoop, actor_runtime::ActorRuntime, delegations::Delegations, estimate::Estimates,
+        inline::may_run_inline, pool::RunOnce, round::is_here,
     },
     system::{internals, report},
 };
@@ -584,19 +579,10 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             return;
         };
-        // There are three cases below: a plain state that a round drops, a stop hook that needs a task, and all others.
         let has_remains = state.actor.shared().get().is_some_and(|it| it.has_tasks() || it.has_children());
         let is_work = self.actor_type.needs_drop || has_remains || self.has_on_stop();
-        let is_plain = !has_remains && !self.has_on_stop() && self.listeners.get().is_none();
         let may_defer = dropping == DropState::SoonIfWork;
         let is_of_node = self.system.internals().is_some();
-        // Outside a round, the `Drop` of a plain state is left to one, so that it does not run in the releasing code.
-        if is_of_node && is_work && is_plain && may_defer && self.dispatcher().is_none() && !is_here(&self.system) {
-            // A node waits for its ready work anyway, and needs no count. The round drops the state, because it has no cell.
-            let _runtime = self.enter_runtime();
-            submit(&self.system, state);
-            return resign(&self.system, &self.id);
-        }
         // A node counts the actors that are ending. Any other system knows only ids, so the actor keeps its id until it has ended.
         let keeps_id = is_work && !is_of_node;
         // Before the id is given back, so that the system knows of the actor at all times.

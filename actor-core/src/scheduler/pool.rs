@@ -225,19 +225,6 @@ impl ReadyPool {
         }
     }
 
-    /// Gives a round's queue to another round. Returns `true` if there is one: the caller's round has then ended.
-    pub(crate) fn merge(&self, ready: &mut Queue) -> bool {
-        let mut shared = self.lock();
-        // The other round may be the one that has stalled.
-        if shared.rounds < 2 || shared.shelves.iter().any(ListedShelf::has_stalled) {
-            return false;
-        }
-        shared.rounds -= 1;
-        join(&mut shared.ready, ready);
-        self.waiting.store(true, Relaxed);
-        true
-    }
-
     #[inline]
     pub(crate) fn lock(&self) -> MutexGuard<'_, PoolState> {
         lock(&self.shared)

@@ -11,7 +11,7 @@
 //!    queue to the pool.
 //! 4. After each [`STRETCH`] of work it balances: it takes more from the pool, or gives half of a long queue to a new round.
 //! 5. After [`ROUND_MAX`], or when tokio's budget is spent, it yields to timers and sockets.
-//! 6. It ends when its queue and the pool are empty, or when another round can take the little that is left.
+//! 6. It ends when its queue and the pool are empty.
 
 use std::{
     borrow::Cow,
@@ -41,8 +41,6 @@ use crate::{ActorSystem, Settings, call::frame::as_method};
 
 /// Waiting work that takes longer than this is worth another thread, in nanoseconds.
 const BACKLOG_MAX: u32 = 50_000;
-/// A round with less waiting work than this joins another one, in nanoseconds.
-const BACKLOG_MIN: u32 = 20_000;
 /// How many actors may wait for a round that has not begun. If there are more, the task that sends to them keeps the
 /// thread, and another thread begins the round.
 const COMING_MAX: usize = 64;
@@ -332,11 +330,9 @@ impl<S: ActorSystem> Round<S> {
             in_order_at = 0;
             // If the clock has not moved, time is virtual, so stretches are counted instead.
             let has_time = if looked == before { stretches < STRETCHES_MAX } else { looked - began < ROUND_MAX };
-            if has_time {
-                continue;
+            if !has_time {
+                return false;
             }
-            // The round has to yield. If little is left, it ends instead, provided that another round takes its queue.
-            return backlog < BACKLOG_MIN && with_ready(|queue| self.pool.merge(queue));
         }
     }
 
