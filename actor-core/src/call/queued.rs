@@ -14,7 +14,7 @@ use std::{
 use actor_wire::{Instant, runtime::PanicWatch};
 
 use super::{
-    awake::AwakeTime,
+    awake::awake_until,
     deadline::Expiry,
     header::Header,
     parts::CallParts,
@@ -40,7 +40,7 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     /// `None` once the method runs.
     ticket: Option<Ticket<S>>,
     expiry: Expiry,
-    awake: Option<AwakeTime>,
+    awake_until: Option<Instant>,
     /// In a web page, notices a panic, after which no reply would come.
     page: PanicWatch,
     /// Set if an actor waits for this call, and has found it still queued.
@@ -111,13 +111,13 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
         // A call that waits behind others is not likely to end soon.
-        let awake = if ticket.is_none() { AwakeTime::begin() } else { None };
+        let awake_until = if ticket.is_none() { awake_until() } else { None };
         Self {
             reply,
             actor,
             ticket,
             expiry: Expiry::Unset,
-            awake,
+            awake_until,
             page: PanicWatch::default(),
             wait: None,
             has_waker: false,
@@ -128,15 +128,6 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     /// Notes that the reply has the waker of the first poll, which therefore need not lock it.
     pub(super) fn skip_first_look(&mut self) {
         self.has_waker = true;
-    }
-
-    /// Returns `true` while the caller should be polled again at once.
-    #[inline]
-    fn stays_awake(&mut self) -> bool {
-        if self.awake.as_ref().is_some_and(AwakeTime::is_over) {
-            self.awake = None;
-        }
-        self.awake.is_some()
     }
 
     /// Lists the call for the tick at its first poll. Returns `false` if its deadline needs a timer.
@@ -215,7 +206,7 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
             ended
         } else if self.page.has_panicked(cx) {
             self.give_up(SystemError::ShuttingDown, SystemError::Cancelled)
-        } else if self.stays_awake() {
+        } else if self.awake_until.is_some_and(|end| Instant::now() < end) {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         } else if self.list() {
