@@ -3,6 +3,7 @@
 mod calls;
 mod ends;
 mod model;
+mod never_blocks;
 mod threads;
 
 use std::{
