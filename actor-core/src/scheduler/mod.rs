@@ -48,6 +48,8 @@
 //! # Mechanisms for speed in other folders
 //! - `cell/caller_polled.rs` leaves a waiting method on its caller's task (2.6 in `grid/ask/1/1/backend`).
 //! - `Mailbox::take_in_turn` spins while another caller has the state (5.5 in `grid/ask/8/1/none`).
+//! - `cell/interleaving.rs` begins a reentrant actor's method on its caller's task (7.0 in `savina-big_calls`).
+//! - `cell/task.rs` moves a method that has yielded into a round (1.7 in `savina-requests`).
 //! - `cell/mailbox/batch.rs` takes several messages under one lock (1.1 in `grid/tell/8/1/none`).
 //! - `cell/spare.rs` reuses the memory of actors (2.7 in `savina-creation`) and of futures (1.3 in `savina-ring_async`).
 //! - `call/awake.rs` keeps a thread in `block_on` awake for its reply (1.5 in `grid/main/1/1/short`).

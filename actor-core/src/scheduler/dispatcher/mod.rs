@@ -76,7 +76,8 @@ impl Dispatcher {
     /// time still passes while the thread works: use [`new`](Self::new) for repeatable runs in virtual time.
     ///
     /// The thread ends with that runtime at the latest. The runtime's end, as when `main` returns, waits up to 5 s for a
-    /// method that blocks, and for the `Drop` of actors that have ended.
+    /// method that blocks, and for the `Drop` of actors that have ended. With a single worker, it drops no further task meanwhile,
+    /// so a method that blocks on a task's channel may use up that time. A runtime without workers does not wait in `shutdown_timeout`.
     ///
     /// # Errors
     /// Fails with the errors of [`std::thread::Builder::spawn`], if called outside a tokio runtime, and with

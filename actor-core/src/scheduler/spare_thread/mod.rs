@@ -5,7 +5,8 @@
 //! An added thread goes on until the queue is empty, so a busy period pays for it once.
 //!
 //! Few added threads are enough to use all cores. More are added only in place of those that block (`added.rs`).
-//! The methods that have work share them evenly (`lines.rs`).
+//! The methods that have work share them evenly (`lines.rs`). Time alone cannot tell blocking from computing: a thread for each
+//! standstill of one queue is too few for calls that block briefly, and too many for long computations.
 
 mod added;
 mod lines;
