@@ -1,5 +1,6 @@
 """Figures as Markdown."""
 
+import statistics
 import textwrap
 from dataclasses import replace
 
@@ -40,7 +41,7 @@ def summary() -> str:
     """Returns the README's figures."""
     local = grid_summary("Local calls", TABLES["grid"], "a-grid-of-local-workloads", "actor library")
     remote = grid_summary("Remote calls", TABLES["remote-grid"], "a-grid-of-remote-workloads", "RPC library")
-    return "\n\n".join([local, remote, other_summary()])
+    return "\n\n".join([local, remote, cloned_summary(), other_summary()])
 
 
 def grid_summary(title: str, source: Table, anchor: str, peer_is: str) -> str:
@@ -50,6 +51,19 @@ def grid_summary(title: str, source: Table, anchor: str, peer_is: str) -> str:
         f"{cell_grid.times(spread.median.ratio)} times the rate of the {peer_is} {spread.peer}. "
         f"The best case has {cell_grid.times(spread.best.ratio)} times {spread.peer}'s rate: {spread.best.words}. "
         f"The worst has {cell_grid.times(spread.worst.ratio)} times {spread.peer}'s rate: {spread.worst.words}."
+    )
+
+
+def cloned_summary() -> str:
+    def median(table: str, server: str) -> float:
+        rates = cell_grid.over("tarpc", TABLES[table], Data.load(TABLES[table]))
+        return statistics.median(rate for title, rate in rates.items() if title.split()[0] == server)
+
+    return paragraph(
+        f"**A cloned server** has a median of {median('remote-grid', 'cloned'):.2f} times tarpc's rate, "
+        f"and {median('never-blocks', 'never_blocks'):.2f} with [`never_blocks`](docs/production.md#4-prepare-it-for-load). "
+        f"With one worker thread on each side, it has {median('remote-grid-one-worker', 'cloned'):.2f}, "
+        f"and {median('never-blocks-one-worker', 'never_blocks'):.2f} with that option."
     )
 
 
