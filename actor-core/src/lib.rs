@@ -12,6 +12,7 @@ mod intercept;
 mod lifecycle;
 mod scheduler;
 mod statistics;
+mod streams;
 mod system;
 mod tidy_list;
 
@@ -157,6 +158,16 @@ pub mod __intercept {
 #[doc(hidden)]
 pub mod __spans {
     pub use crate::call::spans::{interceptors_span, note_refusal, note_unsent};
+}
+
+/// Items with which a stream travels on other systems than a node. Do not use them directly.
+#[doc(hidden)]
+pub mod __streams {
+    pub use crate::streams::{
+        reader::{DecodedItems, StreamReader},
+        sending::{is_sending, send_stream},
+        source::{ItemSource, ItemWriter},
+    };
 }
 
 /// Items with which gateways pass JSON. Do not use them directly.

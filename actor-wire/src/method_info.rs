@@ -52,6 +52,28 @@ pub struct MethodParts {
 }
 
 impl MethodInfo {
+    /// The only method of the actors by which streams travel on other systems than a node. No list of methods has it.
+    #[doc(hidden)]
+    pub const OF_STREAMS: &'static Self = &Self::new(MethodParts {
+        name: "distributed_actor::StreamEnd::receive",
+        module: "distributed_actor",
+        actor: "StreamEnd",
+        method: "receive",
+        parameters: &[],
+        result: "()",
+        error: None,
+        docs: "",
+        signature: "fn receive(&self)",
+        is_async: false,
+        uses_context: false,
+        completes: false,
+        is_urgent: false,
+        constructs: false,
+        is_exclusive: false,
+        of_protocol: false,
+        position: 0,
+    });
+
     #[doc(hidden)]
     #[must_use]
     pub const fn new(parts: MethodParts) -> Self {
@@ -124,7 +146,7 @@ impl MethodInfo {
     /// found.
     #[must_use]
     pub fn find(name: &str) -> Option<&'static Self> {
-        Self::all().find(|info| info.name() == name)
+        Self::all().chain([Self::OF_STREAMS]).find(|info| info.name() == name)
     }
 
     /// Returns all distributed methods of this binary, in no particular order. Those under `#[local]` are not among them.

@@ -21,6 +21,8 @@ use super::{
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, Credential, DecodeContext, DecoderOf, ErrorType,
     HandlerOf, Header, IdOf, IncomingCall, Method, MethodInfo, MethodTypes, Permit, Reply, ResultHandler, SystemError,
+    streams,
+    system::{any_result::ResultSlot, encoding::answer_on},
     system::{
         instance::{Instance, info_of},
         method::types_of,
@@ -226,6 +228,7 @@ fn pass<A: ?Sized + Callable + 'static, M: Method<A>>(
     handler: HandlerOf<A>,
     call: IncomingCall,
 ) -> BoxFuture<'static, ()> {
+    streams::register::<A::System>();
     match decode_arguments::<M::Args, _>(info_of!(M, A), decoder) {
         Ok((args, permit)) => Box::pin(run::<A, M>(actor.clone(), args, permit, handler, call)),
         Err(error) => {
@@ -260,14 +263,15 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
         }
     };
     drop(permit);
-    match result {
-        Ok(value) => M::Reply::answer(Ok(value), handler),
-        Err(CallError::Actor(error)) => M::Reply::answer(Err(error), handler),
+    let returned = match result {
+        Ok(value) => Ok(value),
+        Err(CallError::Actor(error)) => Err(error),
         Err(CallError::System(error)) => {
             let panics = PanicPolicy::of(actor.system());
-            handler.on_failure(panics.apply(panics.convert(&error)));
+            return handler.on_failure(panics.apply(panics.convert(&error)));
         }
-    }
+    };
+    answer_on(actor.system(), &mut ResultSlot::<M::Reply, A::System>(Some(returned)), handler);
 }
 
 /// A method's own error, without its type.

@@ -12,13 +12,16 @@ use actor_wire::{lock, system_error};
 
 use super::reply_cell::ReplyReceiver;
 use crate::{
-    ActorSystem, OnceReply, Outcome, ResultHandler, SystemError, SystemFailure, system::any_result::AnyResult,
+    ActorSystem, InvocationEncoder, OnceReply, Outcome, ResultHandler, SystemError, SystemFailure,
+    system::{any_result::AnyResult, encoding::answer_on},
 };
 
 /// The result handler of a call from another node.
 pub(crate) struct PeerAnswer<S: ActorSystem> {
     /// `None` once the handler was used.
     answering: Mutex<Option<Answering<S>>>,
+    /// The system that sends the streams in a result. `None` for a node, whose handler does that.
+    system: Option<S>,
     panics: PanicPolicy,
     has_begun: AtomicBool,
 }
@@ -70,8 +73,9 @@ impl PanicPolicy {
 }
 
 impl<S: ActorSystem> PeerAnswer<S> {
-    pub(crate) fn new(handler: Option<S::ResultHandler>, panics: PanicPolicy) -> Self {
-        Self { answering: Mutex::new(handler.map(Answering::Now)), panics, has_begun: AtomicBool::new(false) }
+    pub(crate) fn new(system: &S, handler: Option<S::ResultHandler>, panics: PanicPolicy) -> Self {
+        let system = if const { S::Encoder::CARRIES_STREAMS } { None } else { Some(system.clone()) };
+        Self { answering: Mutex::new(handler.map(Answering::Now)), system, panics, has_begun: AtomicBool::new(false) }
     }
 
     /// Notes that the method has begun.
@@ -85,12 +89,20 @@ impl<S: ActorSystem> PeerAnswer<S> {
         match answering.take() {
             Some(Answering::Now(handler)) => {
                 drop(answering);
-                result.answer(handler);
+                self.send(result, handler);
             }
             Some(Answering::Later(handler, _)) => {
                 *answering = Some(Answering::Later(handler, Some(result.boxed())));
             }
             None => {}
+        }
+    }
+
+    #[inline(always)]
+    fn send(&self, result: &mut dyn AnyResult<S>, handler: S::ResultHandler) {
+        match &self.system {
+            Some(system) => answer_on(system, result, handler),
+            None => result.answer(handler),
         }
     }
 
@@ -136,7 +148,7 @@ impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
         match answering.take() {
             Some(Answering::Later(handler, Some(mut result))) => {
                 drop(answering);
-                result.answer(handler);
+                self.send(&mut *result, handler);
             }
             // The method has delegated its reply, which is not there yet.
             Some(Answering::Later(handler, None) | Answering::Now(handler)) => {

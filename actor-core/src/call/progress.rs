@@ -27,9 +27,10 @@ use super::{
 use crate::{
     ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, SystemError, SystemFailure,
     cell::ActorCell,
+    streams::sending::SentStreams,
     system::{
         any_result::{AnyResult, Awaited, AwaitedResult},
-        encoding::record_with,
+        encoding::record_with_streams,
     },
     wake_later,
 };
@@ -171,17 +172,23 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             Ok(header) => header,
             Err(error) => return self.failed_before_sending(error.into()),
         };
-        let recorded = record_with(system, id, info, &mut |encoder| self.call.record(encoder));
+        let mut sent = SentStreams::default();
+        let recorded = record_with_streams(system, id, info, &mut |encoder| self.call.record(encoder), &mut sent);
         let encoder = match recorded {
             Ok(encoder) => encoder,
             Err(error) => return self.failed_before_sending(error),
         };
-        if encoder.__has_streams() && !takes_stream {
+        let has_streams =
+            if const { S::Encoder::CARRIES_STREAMS } { encoder.__has_streams() } else { !sent.is_empty() };
+        if has_streams && !takes_stream {
             self.options.reopen_for_stream(system, &mut header);
         }
         let entered = self.options.remote_span().map(Span::enter);
         let wait = header.parent.as_ref().and_then(record_remote_wait);
-        let reply = limit_call(system, header.timeout, self.call.send(system, id, encoder, header, cx.waker()));
+        let mut reply = limit_call(system, header.timeout, self.call.send(system, id, encoder, header, cx.waker()));
+        if const { !S::Encoder::CARRIES_STREAMS } {
+            reply = sent.end_unless_executed(reply);
+        }
         drop(entered);
         let has_waker = self.reply.insert(keep_wait(reply, wait)).has_waker();
         if has_waker {

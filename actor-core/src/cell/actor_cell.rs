@@ -39,6 +39,7 @@ use crate::{
         abandon::DropInLoop, actor_runtime::ActorRuntime, delegations::Delegations, estimate::Estimates,
         inline::may_run_inline, pool::RunOnce, round::is_here,
     },
+    streams::is_stream_end,
     system::{internals, report},
 };
 
@@ -498,7 +499,9 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Records the end of the actor, or of one of its states.
     fn note_end(&self, reason: &ExitReason) {
-        if let Some(statistics) = self.system.statistics() {
+        if let Some(statistics) = self.system.statistics()
+            && !is_stream_end(self)
+        {
             statistics.ended(&self.id, (self.actor_type.name)(), reason);
         }
         if !reason.is_normal() {

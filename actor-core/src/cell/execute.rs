@@ -22,10 +22,11 @@ use crate::{
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
+    streams,
     system::{
         AnyEntry,
         any_result::{AnyResult, BegunMethod, Receive, ResultSlot},
-        encoding::record_arguments,
+        encoding::{answer_on, record_arguments},
         method::types_of,
     },
 };
@@ -169,6 +170,7 @@ fn serve<S: ActorSystem>(
     Incoming { mut header, inline, once }: Incoming,
 ) -> Option<CancelToken> {
     let info = method.info();
+    streams::register::<S>();
     let permit = match decode_with(info, decoder, &mut |decoder| call.decode(decoder)) {
         Ok(permit) => permit,
         Err(error) => {
@@ -180,7 +182,7 @@ fn serve<S: ActorSystem>(
     header.arrive();
     let may_run_now = inline && once.is_none();
     let panics = PanicPolicy::of(&cell.system);
-    let mut caller = RemoteCaller::<S> { handler: Some(handler), permit, cancel: None, panics };
+    let mut caller = RemoteCaller { system: &cell.system, handler: Some(handler), permit, cancel: None, panics };
     // Try the cheapest way first: run a `fn` here, or else begin an `async fn` here, or else queue the call.
     if !method.can_wait && may_run_now {
         match cell.try_run(info, header.is_bare(), &mut || Ok(header.take()), &mut |actor| call.run(actor, &mut caller))
@@ -232,7 +234,8 @@ fn serve<S: ActorSystem>(
 }
 
 /// A caller on another node. Its handler stays here until the method has returned, so that a panic can be reported.
-struct RemoteCaller<S: ActorSystem> {
+struct RemoteCaller<'a, S: ActorSystem> {
+    system: &'a S,
     handler: Option<S::ResultHandler>,
     permit: Option<Permit>,
     /// Set once the call waits.
@@ -240,10 +243,10 @@ struct RemoteCaller<S: ActorSystem> {
     panics: PanicPolicy,
 }
 
-impl<S: ActorSystem> RemoteCaller<S> {
+impl<S: ActorSystem> RemoteCaller<'_, S> {
     /// Returns the receiver and the parts of a call that waits.
     fn wait_for(&mut self, header: Header, once: Option<Arc<OnceReply>>) -> (Receiver<S>, Box<CallParts>) {
-        let answer = Arc::new(PeerAnswer::new(self.handler.take(), self.panics));
+        let answer = Arc::new(PeerAnswer::new(self.system, self.handler.take(), self.panics));
         let receiver: Arc<dyn ReplyReceiver> = match &once {
             Some(once) => Arc::new(OnceAnswer { once: once.clone(), handler: answer.clone() }),
             None => answer.clone(),
@@ -257,14 +260,14 @@ impl<S: ActorSystem> RemoteCaller<S> {
     }
 }
 
-impl<S: ActorSystem> Recipient<S> for RemoteCaller<S> {
+impl<S: ActorSystem> Recipient<S> for RemoteCaller<'_, S> {
     fn begin(&mut self) {
         S::ResultHandler::on_begin();
     }
 
     fn receive(&mut self, result: &mut dyn AnyResult<S>) {
         if let Some(handler) = self.handler.take() {
-            result.answer(handler);
+            answer_on(self.system, result, handler);
         }
     }
 

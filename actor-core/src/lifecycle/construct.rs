@@ -130,6 +130,7 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     pace: &Pace,
     keep: Keep<A::System>,
 ) -> Option<CancelToken> {
+    crate::streams::register::<A::System>();
     let (args, permit) = match decode_arguments::<M::Args, _>(M::INFO, decoder) {
         Ok(taken) => taken,
         Err(error) => {

@@ -226,7 +226,7 @@ pub(crate) struct CellOptions<S: ActorSystem> {
 impl<S: ActorSystem> CellOptions<S> {
     /// Returns the options of a cell with the system's default mailbox.
     #[inline]
-    pub(super) fn plain() -> Self {
+    pub(crate) fn plain() -> Self {
         Self {
             mailbox_length_max: None,
             overflow: None,

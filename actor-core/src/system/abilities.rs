@@ -10,18 +10,18 @@ use std::{
 use actor_wire::assumptions::type_names;
 
 use crate::{
-    ActorSystem, BoxFuture, DecodeContext, InvocationEncoder, MethodInfo, NetworkError, Reply, Shape, SystemError,
-    Terminated,
+    ActorSystem, BoxFuture, DecodeContext, InvocationEncoder, MethodInfo, NetworkError, Reply, Schema, Shape,
+    SystemError, Terminated, streams::stream_end::StreamEnd,
 };
 
 /// The outcome of a request to stop, which is sent already. If the request succeeds, this may stay pending.
 pub(crate) type StopRequest = BoxFuture<'static, Result<(), SystemError>>;
 
 thread_local! {
-    /// Set by the default of a method that asks an actor to stop. Such a method has no result by which to say so.
-    static CANNOT_STOP: Cell<bool> = const { Cell::new(false) };
-    /// For the replies that this thread has looked at under a requirement: whether they contain a stream.
-    static HAS_STREAM: RefCell<HashMap<TypeId, bool>> = RefCell::default();
+    /// Set by the defaults of the methods that stop or keep an actor. Such a method has no result by which to say so.
+    static HAS_MET_DEFAULT: Cell<bool> = const { Cell::new(false) };
+    /// For the replies that this thread has looked at on a type of system: whether they contain a stream that it cannot send.
+    static IS_REFUSED: RefCell<HashMap<TypeId, bool>> = RefCell::default();
 }
 
 /// Logs that a request to `actor` was not sent, because the system has the default of `method`.
@@ -31,7 +31,7 @@ pub(super) fn warn_of_default(method: &str, actor: &dyn Display) {
 
 /// The default of a method of `ActorSystem` that asks an actor to stop. Logs a warning, and makes `request_with` fail.
 pub(super) fn cannot_stop(method: &str, actor: &dyn Display) {
-    CANNOT_STOP.set(true);
+    HAS_MET_DEFAULT.set(true);
     warn_of_default(method, actor);
 }
 
@@ -53,10 +53,10 @@ pub(crate) fn request_stop_after_queue<S: ActorSystem>(system: &S, target: &S::A
 
 /// Calls `request`, which calls `method` of a system. The result fails if that is the default.
 fn request_with(method: &str, request: &dyn Fn()) -> StopRequest {
-    CANNOT_STOP.set(false);
+    HAS_MET_DEFAULT.set(false);
     request();
     let mut result = Ok(());
-    if CANNOT_STOP.replace(false) {
+    if HAS_MET_DEFAULT.replace(false) {
         let why = format!("a remote actor cannot be stopped: {}", lacks(method));
         result = Err(SystemError::Network(NetworkError::without_node(why)));
     }
@@ -93,36 +93,65 @@ fn lacks(method: &str) -> String {
     format!("the actor system does not implement `ActorSystem::{method}`")
 }
 
-/// Fails if the result of `method` contains a `Streaming`, which only a node can send.
+/// The default of `ActorSystem::reference_encoded`, which makes `lend` fail.
+pub(super) fn cannot_lend() {
+    HAS_MET_DEFAULT.set(true);
+}
+
+/// Tells a system that a reference to `id` is encoded. Returns `false` if it keeps no actors for such references.
+pub(crate) fn lend<S: ActorSystem>(system: &S, id: &S::ActorId) -> bool {
+    HAS_MET_DEFAULT.set(false);
+    system.reference_encoded(id);
+    !HAS_MET_DEFAULT.replace(false)
+}
+
+/// Returns why a system without holds refuses a stream.
+pub(crate) fn lacks_holds() -> String {
+    format!("a `Streaming` can only be sent by a system with holds, but {}", lacks("reference_encoded"))
+}
+
+/// Fails if the result of `method` contains a `Streaming`, and the system has no holds.
 pub(super) fn check_reply<R: Reply<S::Requirement>, S: ActorSystem>(
     system: &S,
     method: &MethodInfo,
 ) -> Result<(), SystemError> {
-    if S::Encoder::CARRIES_STREAMS {
+    if const { S::Encoder::CARRIES_STREAMS } {
         return Ok(());
     }
-    let has_stream = || {
-        // The name of the type is all that a requirement without schemas reveals.
-        let is_named = type_names::contains_item(type_name::<R>(), "actor_transport", "Streaming");
+    let is_refused = || {
         let with_defaults = false;
         let schemas = DecodeContext::new(system.unguarded()).scope(|| R::schemas(with_defaults));
-        is_named || schemas.iter().flat_map(|schema| schema.shapes()).any(|shape| matches!(shape, Shape::Follows(_)))
+        has_stream(type_name::<R>(), &schemas) && !has_holds(system)
     };
-    check_once(TypeId::of::<(R, S::Requirement)>(), method, &has_stream)
+    check_once(TypeId::of::<(R, S)>(), method, &is_refused)
 }
 
-/// Runs `has_stream` only once for each type of reply and each thread.
-fn check_once(reply: TypeId, method: &MethodInfo, has_stream: &dyn Fn() -> bool) -> Result<(), SystemError> {
+fn has_stream(type_name: &'static str, schemas: &[Schema]) -> bool {
+    // The name of the type is all that a requirement without schemas reveals.
+    let is_named = type_names::contains_item(type_name, "actor_transport", "Streaming");
+    is_named || schemas.iter().flat_map(|schema| schema.shapes()).any(|shape| matches!(shape, Shape::Follows(_)))
+}
+
+/// Asks with an id that no actor has, so that nothing is kept.
+fn has_holds<S: ActorSystem>(system: &S) -> bool {
+    let id = system.assign_id::<StreamEnd<S>>();
+    let has_holds = lend(system, &id);
+    system.resign_id(&id);
+    has_holds
+}
+
+/// Runs `is_refused` only once for each type of reply and each thread.
+fn check_once(reply: TypeId, method: &MethodInfo, is_refused: &dyn Fn() -> bool) -> Result<(), SystemError> {
     // A thread that is ending may have lost its table.
-    let known = HAS_STREAM.try_with(|known| known.borrow().get(&reply).copied()).ok().flatten();
-    let has_stream = known.unwrap_or_else(|| {
-        let has_stream = has_stream();
-        let _ = HAS_STREAM.try_with(|known| known.borrow_mut().insert(reply, has_stream));
-        has_stream
+    let known = IS_REFUSED.try_with(|known| known.borrow().get(&reply).copied()).ok().flatten();
+    let is_refused = known.unwrap_or_else(|| {
+        let is_refused = is_refused();
+        let _ = IS_REFUSED.try_with(|known| known.borrow_mut().insert(reply, is_refused));
+        is_refused
     });
-    if !has_stream {
+    if !is_refused {
         return Ok(());
     }
-    let why = "the method returns a `Streaming`, which only a `Node` can send to another node".into();
+    let why = format!("the method returns a stream: {}", lacks_holds()).into();
     Err(SystemError::Unencodable { method: method.name().into(), why })
 }

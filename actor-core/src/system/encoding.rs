@@ -4,9 +4,16 @@ use std::any::Any;
 
 use bytes::Bytes;
 
+use super::any_result::AnyResult;
 use crate::{
     ActorSystem, Arguments, Callable, Codec, CodecError, EncodeBuffer, FailureOf, InvocationEncoder, Method,
-    MethodInfo, Reply, SystemError, SystemFailure, call::local_only::check_encodable, catch_panic,
+    MethodInfo, Reply, SystemError, SystemFailure,
+    call::local_only::check_encodable,
+    catch_panic,
+    streams::{
+        self,
+        sending::{SentStreams, sending},
+    },
 };
 
 /// Encodes the result of `method`, or its own error, under the requirement `Q`. For a
@@ -40,11 +47,51 @@ pub(crate) fn record_with<S: ActorSystem>(
     method: &'static MethodInfo,
     arguments: RecordWith<'_, S>,
 ) -> Result<S::Encoder, S::Error> {
+    record_with_streams(system, id, method, arguments, &mut SentStreams::default())
+}
+
+/// Records an invocation like [`record_with`]. On another system than a node, `sent` gets the streams among the arguments.
+#[inline]
+pub(crate) fn record_with_streams<S: ActorSystem>(
+    system: &S,
+    id: &S::ActorId,
+    method: &'static MethodInfo,
+    arguments: RecordWith<'_, S>,
+    sent: &mut SentStreams,
+) -> Result<S::Encoder, S::Error> {
     check_encodable(method, "this call would have to be encoded")?;
     let mut encoder = system.make_invocation_encoder_for(id, method);
-    match arguments(&mut encoder).and_then(|()| encoder.done()) {
+    let mut recorded = Ok(());
+    if const { S::Encoder::CARRIES_STREAMS } {
+        recorded = arguments(&mut encoder);
+    } else {
+        // The reply may have streams, too.
+        streams::register::<S>();
+        *sent = sending(system, &mut || recorded = arguments(&mut encoder));
+    }
+    match recorded.and_then(|()| encoder.done()) {
         Ok(()) => Ok(encoder),
-        Err(error) => Err(name_method(error, method)),
+        Err(error) => {
+            if const { !S::Encoder::CARRIES_STREAMS } {
+                sent.end();
+            }
+            Err(name_method(error, method))
+        }
+    }
+}
+
+/// Moves a result to the handler of its call, which encodes it.
+#[inline(always)]
+pub(crate) fn answer_on<S: ActorSystem>(system: &S, result: &mut dyn AnyResult<S>, handler: S::ResultHandler) {
+    if const { S::Encoder::CARRIES_STREAMS } {
+        result.answer(handler);
+    } else {
+        let mut handler = Some(handler);
+        sending(system, &mut || {
+            if let Some(handler) = handler.take() {
+                result.answer(handler);
+            }
+        });
     }
 }
 

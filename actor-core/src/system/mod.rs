@@ -79,6 +79,9 @@ impl Drop for Ending {
 /// - [`shutdown`](crate::shutdown) ends them in order. Unlike a node, it does not wait for the delegated replies of cloned
 ///   servers, or of actors that have ended.
 ///
+/// A system needs only the crate `actor-core`, which has no network code. Without `distributed-actor`, its actors name that crate:
+/// `#[distributed_actor(crate = actor_core, system = Station)]`.
+///
 /// # Optional abilities
 /// | ability | methods | what a user sees without it |
 /// |---|---|---|
@@ -86,7 +89,7 @@ impl Drop for Ending {
 /// | stopping | [`remote_stop`](Self::remote_stop), [`remote_stop_after_queue`](Self::remote_stop_after_queue) | The actor goes on. A warning is logged, and `stop()` returns such a `NodeLost`. |
 /// | killing | [`remote_kill`](Self::remote_kill) | `kill` fails with `UnknownMethod`, and logs a warning. |
 /// | links in both directions | [`remote_link`](Self::remote_link) | `link` and `depend_on` log a warning. The remote actor does not learn of them. |
-/// | references that keep their actors | [`reference_encoded`](Self::reference_encoded), [`hold`](Self::hold) | An actor ends with its last local reference. Remote calls then fail with `UnknownActor`. |
+/// | references that keep their actors | [`reference_encoded`](Self::reference_encoded), [`hold`](Self::hold) | An actor ends with its last local reference. Remote calls then fail with `UnknownActor`. Streams are refused. |
 /// | slowing senders | wait for [`AnyLocal::room`] | One-way messages from other nodes fill a mailbox without limit. |
 /// | comparing types | send [`RemoteCall::header_with_types`] | Another version of a method may misread its arguments or its result. |
 /// | credentials | check [`CallHeader::credential`](crate::CallHeader::credential) | Each call is admitted. |
@@ -96,14 +99,30 @@ impl Drop for Ending {
 /// | statistics | [`statistics`](Self::statistics) | Nothing is counted. |
 /// | supervisors and remote spawn | the trait [`SpawnSystem`](crate::SpawnSystem) | Supervisors, actor groups, `spawn_on` and `exactly_once` do not compile. |
 ///
-/// Only a `Node` sends streams. With another system, a remote call whose arguments or result contain a `Streaming` fails with
+/// # Streams
+/// A system that has holds carries a `Streaming` in an argument or a result, and needs no code for that. The runtime spawns a
+/// small actor at each end of the stream. The system sees both in its table until the stream has ended.
+///
+/// - The two actors call each other with the method `distributed_actor::StreamEnd::receive`, so each node has to reach the other.
+///   These calls have no credential. A system that demands one has to admit them by that name.
+/// - The runtime knows no type that each encoding accepts. So the items travel in the [header](RemoteCall::header) of those calls,
+///   in [`Postcard`](crate::Postcard)'s encoding with names, and at most 44 KiB at a time. For the same reason, the handler of such a call always
+///   gets a failure. A [`BadReply`](SystemError::BadReply) confirms the call: leave these out if you count failed calls.
+/// - While its source is quiet, a stream has one pending call, which is renewed every 10 s. A call without an answer for 30 s
+///   ends the stream with [`Network`](SystemError::Network). So does a shutdown of the source's system, without a drain time.
+/// - At most 1,024 items wait for the reader. An item may take 64 MiB.
+/// - Each end has a task. On a thread without a runtime, a stream can be sent and received only if the system implements
+///   [`execute`](Self::execute).
+///
+/// On a system without holds, a remote call whose arguments or result contain a `Streaming` fails with
 /// [`Unencodable`](SystemError::Unencodable) before it is sent. With an encoding of your own, a stream in a field of a returned
 /// struct is found only after the method has run.
 ///
 /// # Contract
 /// - For each actor, [`assign_id`](Self::assign_id) is called once, before the actor can be reached. Then
 ///   [`actor_ready`](Self::actor_ready) is called once, before any hook runs or any reference is handed out. When the actor has ended,
-///   [`resign_id`](Self::resign_id) is called once. If start-up fails, `resign_id` is called without `actor_ready`.
+///   [`resign_id`](Self::resign_id) is called once. That also holds if the method under `#[on_start]` fails.
+/// - `resign_id` is called without `actor_ready` if no actor gets the id, for example because its constructor has failed.
 /// - A system holds only weak references to ready actors, so that an actor ends when its last local reference is
 ///   dropped. A system may keep actors alive for other nodes that refer to them: see [`hold`](Self::hold).
 /// - [`resolve`](Self::resolve) never blocks.
@@ -141,7 +160,7 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// Registers an actor that can be called from now on. The system must hold it weakly.
     fn actor_ready<A: DistributedActor<System = Self>>(&self, id: &Self::ActorId, actor: WeakLocal<A>);
 
-    /// Removes an actor that has ended or failed to start.
+    /// Removes an actor that has ended. Also called for an id that no actor has got, without [`actor_ready`](Self::actor_ready).
     ///
     /// An actor that has lost its last reference keeps its id until its method under `#[on_stop]`, its `Drop`, its tasks and
     /// its children have ended. Its weak reference cannot be upgraded meanwhile.
@@ -149,7 +168,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
 
     /// Returns the local actor with this id, or `None` to make a remote reference.
     ///
-    /// References to a local actor have the id and the system that it was spawned with.
+    /// References to a local actor have the id and the system that it was spawned with. After `None`, the runtime calls
+    /// [`hold`](Self::hold), also for [`ActorRef::resolve`](crate::ActorRef::resolve). That hold must keep nothing alive.
     ///
     /// # Errors
     /// If the id is known to be unusable. Return [`UnknownActor`](SystemError::UnknownActor) for a local actor that
@@ -211,7 +231,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
 
     /// Sends a recorded invocation one way. Completes when the message is handed over, without waiting for the method.
     ///
-    /// The message travels like a [call](Self::remote_call), but is never cancelled, and has no reply.
+    /// The message travels like a [call](Self::remote_call), but is never cancelled, and has no reply. Unlike in Swift, an awaited
+    /// call goes through `remote_call` even if its method returns nothing.
     ///
     /// The future may wait for room, which slows a sender that awaits `cast()`. `send()` does not wait: it polls the future once,
     /// and leaves the rest to a task. So fail with [`Overloaded`](SystemError::Overloaded) if too many messages wait.
@@ -224,6 +245,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     ) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
     /// Passes a request to stop a remote actor to [`AnyLocal::stop`] there. The default logs a warning.
+    ///
+    /// For this request and the following ones, treat an actor that [is local only](AnyLocal::is_local_only) as unknown.
     ///
     /// A refusal is not reported: [`stop().await`](crate::ActorRef::stop) goes on waiting for the actor's end.
     fn remote_stop(&self, target: &Self::ActorId) {
@@ -333,15 +356,23 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         self.clone()
     }
 
-    /// Called when a reference to `id` is encoded on this thread, into an invocation or a reply of this system.
+    /// Called when a reference to `id` is encoded on this thread, into an invocation, a reply or a stream's item.
     ///
-    /// To keep the actor alive for the receiver, keep it from here until the receiver's [`hold`](Self::hold) takes over.
-    fn reference_encoded(&self, id: &Self::ActorId) {}
+    /// To keep the actor alive for the receiver, keep it from here until the receiver's [`hold`](Self::hold) takes over. The
+    /// message may never be decoded, so release the actor after some time. The id may also be that of a remote actor, or of none.
+    fn reference_encoded(&self, id: &Self::ActorId) {
+        abilities::cannot_lend();
+    }
 
     /// Keeps an actor alive while a reference to it exists on this node.
     ///
     /// Called for each reference to a remote actor that is made here, and for each reference that is decoded. The
     /// reference drops the result with its last clone. The default keeps nothing alive.
+    ///
+    /// Only a reference that has come in a message may keep its actor alive. One from
+    /// [`ActorRef::resolve`](crate::ActorRef::resolve) or [`WeakRef::upgrade`](crate::WeakRef::upgrade) must not, although this
+    /// is called for it, too. [`DecodeContext::current`](crate::DecodeContext::current) tells them apart: it returns `Some` only
+    /// while a message is decoded. Release the actor when the result is dropped, or when its holder's node is lost.
     fn hold(&self, id: &Self::ActorId) -> Option<Hold> {
         None
     }

@@ -13,7 +13,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use actor_core::{CodecError, Follows, Inherited, Postcard, SystemError, Trial};
+use actor_core::{__streams, CodecError, Follows, Inherited, Postcard, SystemError, Trial};
 use actor_wire::{
     lock,
     runtime::{IN_PAGE, coop},
@@ -25,7 +25,10 @@ use serde::{
     ser::Error as _,
 };
 
-use super::remote::{DecodeItems, Reading, StreamTicket, note_endless};
+use super::{
+    other_systems::{ON_OTHER_SYSTEM, ReceivedItems, read_place},
+    remote::{DecodeItems, Reading, StreamTicket, note_endless},
+};
 use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_guest, noting};
 
 /// A stream that can be an argument or a result of a distributed method.
@@ -69,6 +72,10 @@ use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_guest
 ///
 /// A method that takes a stream runs until it has read it. So a call of such a method may take 1 h, unless
 /// [`Call::timeout`](actor_core::Call::timeout) sets another limit.
+///
+/// # Other actor systems
+/// A stream also travels on an actor system of your own, if that has holds. [`ActorSystem`](actor_core::ActorSystem#streams)
+/// lists the differences.
 ///
 /// # Examples
 /// ```
@@ -120,6 +127,8 @@ enum Items<T> {
     Listed(std::vec::IntoIter<T>),
     /// The stream was sent to another node.
     Sent(Box<StreamInMessage>),
+    /// The stream was sent on another actor system. This is the address of its source.
+    Lent(String),
     Ended,
 }
 
@@ -206,7 +215,7 @@ impl<T> Items<T> {
             Self::Results(stream) => ready!(stream.as_mut().poll_next(cx)),
             Self::Remote(reading, decode, more) => ready!(reading.poll_next(cx, *decode, more)),
             Self::Listed(items) => items.next().map(Ok),
-            Self::Sent(_) | Self::Ended => None,
+            Self::Sent(_) | Self::Lent(_) | Self::Ended => None,
         };
         if !matches!(next, Some(Ok(_))) {
             *self = Self::Ended;
@@ -251,7 +260,14 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
                 Trial::meets_stream(&sent.is_named);
                 return (sent.position, Follows::<T>::new()).serialize(serializer);
             }
-            Items::Sent(_) => return Err(S::Error::custom("the stream was sent already")),
+            // Some encodings write a value twice, the first time to learn its length.
+            Items::Lent(address) if Trial::is_running() || __streams::is_sending() => {
+                if Trial::is_running() {
+                    Trial::meets_stream(&Arc::default());
+                }
+                return (ON_OTHER_SYSTEM, address).serialize(serializer);
+            }
+            Items::Sent(_) | Items::Lent(_) => return Err(S::Error::custom("the stream was sent already")),
             // A made-up stream shows how its items are written.
             Items::Listed(items) if Trial::is_running() => return items.as_slice().serialize(serializer),
             // A received value is written again only to see which fields it has, so any position will do.
@@ -262,6 +278,15 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
         let is_named = Arc::new(AtomicBool::new(false));
         let taken = mem::replace(&mut *items, Items::Ended);
         let source = Box::new(ItemEncoder { items: taken, is_named: is_named.clone() });
+        if __streams::is_sending() {
+            let address = match __streams::send_stream(source) {
+                Ok(address) => address,
+                Err(why) => return Err(S::Error::custom(why)),
+            };
+            let written = (ON_OTHER_SYSTEM, &address).serialize(serializer);
+            *items = Items::Lent(address);
+            return written;
+        }
         let (position, ticket) = Departing::depart(source).ok_or_else(only_sent)?;
         *items = Items::Sent(Box::new(StreamInMessage { position, is_named, _ticket: Some(ticket) }));
         (position, Follows::<T>::new()).serialize(serializer)
@@ -274,7 +299,17 @@ impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for
         if actor_core::DecodeContext::is_in_json() {
             return Vec::deserialize(deserializer).map(|items| Self::of(Items::Listed(items.into_iter())));
         }
-        let (position, items) = <(usize, Follows<T>)>::deserialize(deserializer)?;
+        let mut address = None;
+        let (position, items) = read_place::<T, D>(deserializer, &mut address)?;
+        if let Some(address) = address {
+            if Trial::is_running() {
+                return Ok(Self::of(Items::Lent(address)));
+            }
+            return match ReceivedItems::open(address) {
+                Ok(items) => Ok(Self::of(Items::Results(Box::pin(items)))),
+                Err(why) => Err(D::Error::custom(why)),
+            };
+        }
         if items.is_made_up() {
             return Ok(Self::of(Items::Ended));
         }
@@ -355,6 +390,28 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for ItemEncode
             batch.add(|out| encoder.encode(&item, out).map_err(unencodable::<T>));
         }
         Poll::Ready(())
+    }
+
+    fn name(&self) -> &'static str {
+        type_name::<Streaming<T>>()
+    }
+}
+
+/// On other actor systems, the items always have names, because the two ends may not have compared their types.
+impl<T: Serialize + DeserializeOwned + Send + 'static> __streams::ItemSource for ItemEncoder<T> {
+    fn poll_write(
+        &mut self,
+        cx: &mut Context<'_>,
+        writer: &mut __streams::ItemWriter<'_>,
+    ) -> Poll<Option<Result<(), SystemError>>> {
+        Poll::Ready(match ready!(self.items.poll_next(cx)) {
+            Some(Ok(item)) => match writer.write(&|out| Postcard::encode_named(&item, out)) {
+                Ok(()) => Some(Ok(())),
+                Err(error) => Some(Err(unencodable::<T>(error))),
+            },
+            Some(Err(error)) => Some(Err(error)),
+            None => None,
+        })
     }
 
     fn name(&self) -> &'static str {

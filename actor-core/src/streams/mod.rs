@@ -1,0 +1,23 @@
+//! Streams on other actor systems than a node, which has its own.
+//!
+//! A stream travels as the id of a hidden actor at its source. The system's holds keep that actor alive, and with it the source.
+//! The reader spawns a second hidden actor. Then the two take turns:
+//!
+//! 1. The reader *pulls*, whenever it has room for a batch. That call stays pending, so it fails if the source is lost.
+//! 2. The source *puts* the next part of a batch, by a call in the other direction.
+//! 3. If the source has no item for a while, it only confirms the pull, and the reader pulls again.
+//!
+//! Code that is generic over a system cannot encode an argument or a result of its own, because it knows no type that the
+//! system's requirement accepts. So a message travels in the header of its call, and the only answer is a failure.
+//!
+//! Only `stream_end.rs` is compiled for each system, and none of it for a node.
+
+mod inbox;
+mod message;
+mod port;
+pub(crate) mod reader;
+pub(crate) mod sending;
+pub(crate) mod source;
+pub(crate) mod stream_end;
+
+pub(crate) use self::stream_end::{is_stream_end, register};
