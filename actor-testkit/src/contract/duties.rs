@@ -5,6 +5,20 @@ pub(super) fn duty(case: &str) -> Option<&'static str> {
     DUTIES.iter().find(|(_, cases)| cases.split_whitespace().any(|known| known == case)).map(|(duty, _)| *duty)
 }
 
+/// Returns a second cause of failure, for the cases that wait for the end of an actor whose id they have resolved.
+pub(super) fn other_cause(case: &str) -> Option<&'static str> {
+    let cause = " The case also fails if `ActorSystem::hold` keeps an actor alive for a reference from `ActorRef::resolve`. If \
+                 `a_resolved_reference_keeps_nothing_alive` fails, too, mend that first.";
+    if END_RESOLVED_ACTORS.split_whitespace().any(|known| known == case) { Some(cause) } else { None }
+}
+
+const END_RESOLVED_ACTORS: &str = "an_actor_ends_when_its_last_local_reference_goes a_queued_call_keeps_its_actor_alive
+    a_child_lives_as_long_as_its_parent a_stale_reference_never_reaches_a_new_actor
+    an_argument_lives_until_its_call_has_ended an_id_resolves_to_its_actor_where_that_lives
+    an_ended_actor_is_refused_where_it_lived elsewhere_the_first_call_says_that_an_actor_has_ended
+    the_systems_failure_is_not_the_methods_error a_reference_to_an_ended_actor_arrives
+    a_reference_kept_from_a_message_keeps_a_local_actor_alive an_actor_ends_when_no_system_refers_to_it";
+
 /// Each duty, and the names of its cases.
 const DUTIES: &[(&str, &str)] = &[
     (
@@ -31,6 +45,12 @@ const DUTIES: &[(&str, &str)] = &[
          dropping_a_proxy_changes_nothing a_child_lives_as_long_as_its_parent an_argument_lives_until_its_call_has_ended
          a_queued_cast_keeps_its_actor_alive a_reference_kept_from_a_message_keeps_a_local_actor_alive
          an_actor_ends_when_no_system_refers_to_it",
+    ),
+    (
+        "`ActorSystem::hold` is also called for a reference that `ActorRef::resolve` makes from an id, and must then keep \
+         nothing alive. Only a reference that has come in a message may: for that one, `DecodeContext::current()` is `Some`. \
+         The table of `actor_ready` must not keep the actor either.",
+        "a_resolved_reference_keeps_nothing_alive",
     ),
     (
         "A system must keep working while any clone of it exists, because each reference has one.",
@@ -182,5 +202,14 @@ const DUTIES: &[(&str, &str)] = &[
         "The receiver of one-way messages must wait for `AnyLocal::room`, and `ActorSystem::remote_call_void` must then \
          wait, or fail with `SystemError::Overloaded`. If the system does not, leave `SystemUnderTest::SLOWS_SENDERS` at `false`.",
         "a_full_mailbox_slows_its_senders",
+    ),
+    (
+        "A stream travels as calls between two hidden actors. `ActorSystem::reference_encoded` and `hold` must keep its \
+         source alive, and release it when the `Hold` is dropped. `remote_call` must send the whole `call.header()`, which \
+         has the items, and return what `ResultHandler::on_failure` receives with its outcome.",
+        "a_stream_goes_there_and_back an_empty_stream_ends
+         an_item_does_not_wait_for_the_next_one the_error_of_a_source_follows_its_items
+         a_reader_slows_its_source_and_drops_it references_in_items_keep_their_actors_alive
+         a_stream_goes_over_three_systems",
     ),
 ];

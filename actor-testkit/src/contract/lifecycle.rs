@@ -80,6 +80,16 @@ pub async fn a_weak_reference_keeps_nothing_alive<T: SystemUnderTest>(subject: T
     assert_eq!(weak.upgrade(), None);
 }
 
+pub async fn a_resolved_reference_keeps_nothing_alive<T: SystemUnderTest>(subject: T) {
+    let (near, far) = subject.pair().await;
+    let (actor, mut control) = probe::<T>(&near);
+    let proxy = seen_from::<T>(&far, &actor);
+    // The call is answered, so what `hold` has sent has arrived.
+    proxy.nothing().await.unwrap();
+    drop(actor);
+    control.ended().await;
+}
+
 pub async fn dropping_a_proxy_changes_nothing<T: SystemUnderTest>(subject: T) {
     let (near, far) = subject.pair().await;
     let (actor, mut control) = probe::<T>(&near);

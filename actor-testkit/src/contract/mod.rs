@@ -69,6 +69,8 @@ pub mod resolving;
 mod run;
 #[doc(hidden)]
 pub mod runtime;
+#[doc(hidden)]
+pub mod streams;
 mod subject;
 mod suite;
 #[cfg(test)]

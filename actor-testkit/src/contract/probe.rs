@@ -195,6 +195,18 @@ impl<S: ActorSystem> ProbeActor<S> {
         Streaming::from_iter([self.add(1)]).into()
     }
 
+    /// Returns the stream that it gets.
+    #[distributed]
+    pub fn pass_on(&self, numbers: Carried<Streaming<u64>>) -> Carried<Streaming<u64>> {
+        numbers
+    }
+
+    /// Streams the only references to new actors.
+    #[distributed]
+    pub fn hire_many(&self, count: u32, #[ctx] ctx: &Context<Self>) -> Carried<Streaming<ActorRef<ProbeActor<S>>>> {
+        Streaming::from_iter((0..count).map(|_| spawn(ctx.system(), ProbeActor::plain()))).into()
+    }
+
     /// Keeps a reference. Returns `true` if it has arrived as a local one.
     #[distributed]
     pub fn introduce(&mut self, another: Carried<ActorRef<ProbeActor<S>>>) -> bool {

@@ -7,7 +7,10 @@ use std::{
 
 use tokio::{runtime::Builder, time::timeout};
 
-use super::{SystemUnderTest, duties::duty};
+use super::{
+    SystemUnderTest,
+    duties::{duty, other_cause},
+};
 use crate::{conformance::Case, failure_text::failure_text, patience::Patience};
 
 /// Limit for a case in virtual time. Longer than any case waits unless it hangs.
@@ -24,7 +27,9 @@ pub fn case<'a, T: SystemUnderTest, F: Future<Output = ()>>(case: impl FnOnce(T)
 /// Runs the case with this name. Its failure states the duty that the case tests.
 pub fn explained(name: &str, case: Case<'_>, run: fn(Case<'_>)) {
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| run(case))) {
-        panic!("{}\n\nThe case failed with: {}", duty(name).unwrap_or_default(), failure_text(&*panic));
+        let duty = duty(name).unwrap_or_default();
+        let other_cause = other_cause(name).unwrap_or_default();
+        panic!("{duty}{other_cause}\n\nThe case failed with: {}", failure_text(&*panic));
     }
 }
 

@@ -98,7 +98,11 @@ pub async fn a_stream_arrives_or_its_method_does_not_run<T: SystemUnderTest>(sub
     let (near, far) = subject.pair().await;
     let (actor, _control) = probe::<T>(&near);
     match seen_from::<T>(&far, &actor).add_and_stream().await {
-        Ok(stream) => assert_eq!(stream.into_inner().next().await, Some(Ok(1))),
+        Ok(stream) => match stream.into_inner().next().await {
+            // A system may implement the methods for holds, and yet keep nothing alive.
+            Some(Err(_)) if !T::KEEPS_ACTORS_FOR_REFERENCES => {}
+            first => assert_eq!(first, Some(Ok(1))),
+        },
         refused => {
             assert_eq!(failure::<T, _, _>(refused).outcome(), Outcome::NotExecuted);
             assert_eq!(actor.add(0).await.unwrap(), 0);

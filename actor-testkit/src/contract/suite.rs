@@ -15,6 +15,7 @@ macro_rules! system_contract {
                 a_start_that_panics_leaves_nothing_behind
                 an_actor_ends_when_its_last_local_reference_goes
                 a_weak_reference_keeps_nothing_alive
+                a_resolved_reference_keeps_nothing_alive
                 dropping_a_proxy_changes_nothing
                 a_proxy_keeps_its_system_alive
                 a_queued_call_keeps_its_actor_alive
@@ -104,6 +105,15 @@ macro_rules! system_contract {
                 a_link_works_in_both_directions
                 a_returned_reference_keeps_its_actor_alive
                 a_full_mailbox_slows_its_senders
+            }
+            streams {
+                a_stream_goes_there_and_back
+                an_empty_stream_ends
+                an_item_does_not_wait_for_the_next_one
+                the_error_of_a_source_follows_its_items
+                a_reader_slows_its_source_and_drops_it
+                references_in_items_keep_their_actors_alive
+                a_stream_goes_over_three_systems
             }
         }
     };

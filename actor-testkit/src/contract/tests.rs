@@ -12,6 +12,7 @@ fn every_case_is_in_the_list() {
         include_str!("deadlines.rs"),
         include_str!("runtime.rs"),
         include_str!("abilities.rs"),
+        include_str!("streams.rs"),
     ];
     let name = |line: &str| Some(line.strip_prefix("pub async fn ")?.split('<').next()?.to_owned());
     let cases: BTreeSet<_> = themes.iter().flat_map(|theme| theme.lines()).filter_map(name).collect();

@@ -7,7 +7,7 @@ use std::{cell::Cell, panic::catch_unwind};
 
 use actor_testkit::{
     conformance::Case,
-    contract::{calling, case, deadlines, explained, failing, in_virtual_time},
+    contract::{calling, case, deadlines, explained, failing, in_virtual_time, lifecycle, resolving},
 };
 use distributed_actor::IncomingCall;
 use tokio::time::sleep;
@@ -47,6 +47,7 @@ enum Bug {
     SendsOnlyTheTimeout,
     NeverCancels,
     EncodesUnguarded,
+    HoldsForEachReference,
     /// Not a bug of the system: nothing arrives.
     SilentNetwork,
     /// Not a bug either: nothing arrives, and the system has a timer of its own, which it sets late.
@@ -67,6 +68,12 @@ fn plant_in_request(request: Request, call: &RemoteCall) -> Request {
 
 fn plant_in_cancel(cancel: &mut Option<CancelToken>) {
     cancel.take_if(|_| BUG.get() == Bug::NeverCancels);
+}
+
+fn plant_in_hold(station: &Station, id: &ActorId) {
+    if BUG.get() == Bug::HoldsForEachReference {
+        station.reference_encoded(id);
+    }
 }
 
 fn plant_in_result<T>(value: &T)
@@ -112,6 +119,9 @@ fn each_failure_of_the_contract_states_the_duty() {
         SendsOnlyTheTimeout, failing::a_cycle_of_calls_is_answered, "must send `call.header()`";
         NeverCancels, deadlines::a_dropped_remote_call_is_cancelled, "must cancel the `CancelToken`";
         EncodesUnguarded, failing::a_result_that_panics_when_it_is_written_is_answered, "`encode_result`";
+        HoldsForEachReference, lifecycle::a_resolved_reference_keeps_nothing_alive, "`ActorSystem::hold`";
+        HoldsForEachReference, lifecycle::an_actor_ends_when_its_last_local_reference_goes, "`ActorSystem::hold`";
+        HoldsForEachReference, resolving::elsewhere_the_first_call_says_that_an_actor_has_ended, "`ActorSystem::hold`";
         SilentNetwork, calling::a_one_way_call_arrives, "`ActorSystem::remote_call_void` must return";
     }
 }

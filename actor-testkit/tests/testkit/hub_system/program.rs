@@ -279,6 +279,7 @@ impl ActorSystem for Station {
     }
 
     fn hold(&self, id: &ActorId) -> Option<Hold> {
+        plant_in_hold(self, id); // planted
         let mut loans = self.hub.loans.lock().unwrap();
         let key = *loans.range((*id, 0)..=(*id, u64::MAX)).next()?.0;
         Some(Arc::new(loans.remove(&key)?))

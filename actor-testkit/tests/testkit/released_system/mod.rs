@@ -54,6 +54,9 @@ impl Watcher {
     }
 
     #[distributed]
+    fn take(&self, _report: Report) {}
+
+    #[distributed]
     fn options(&self) -> StreamingOptions {
         StreamingOptions
     }
@@ -120,6 +123,20 @@ async fn a_stream_is_found_inside_a_result_and_not_by_its_name() {
     assert_eq!(remote.has_seen_an_end().await, Ok(false));
     assert!(remote.options().await.is_ok());
     assert_eq!(local.report().await.unwrap().lines.next().await, Some(Ok(1)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_system_without_holds_says_why_it_refuses_a_stream() {
+    let (near, far) = stations();
+    let local = spawn(&near, Watcher::default());
+    let remote = ActorRef::<Watcher>::resolve(&far, *local.id()).unwrap();
+    let as_argument = remote.take(local.report().await.unwrap()).await.unwrap_err();
+    for error in [as_argument, remote.report().await.unwrap_err()] {
+        assert!(matches!(error, CallError::System(SystemError::Unencodable { .. })), "{error}");
+        assert!(error.to_string().contains("with holds, but the actor system does not implement"), "{error}");
+    }
+    sleep(Duration::from_millis(1)).await;
+    assert_eq!(near.hub.actors.lock().unwrap().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
