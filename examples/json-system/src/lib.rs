@@ -1,12 +1,13 @@
 //! A custom actor system: [`JsonSystem`] sends JSON texts over channels.
 //!
 //! It is the `SampleActorSystem` of Swift's article "Implementing a Custom Distributed Actor System", made real: every
-//! failure is answered, calls have deadlines and can be cancelled, references travel.
+//! failure is answered, calls have deadlines and can be cancelled, references and streams travel.
 
 mod asked;
 mod codec;
 mod elector;
 mod error;
+mod holds;
 mod id;
 mod invocation;
 mod receive;

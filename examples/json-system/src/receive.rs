@@ -17,7 +17,12 @@ impl JsonSystem {
             }
             Ok(Envelope::Cancel { from, number }) => self.running().cancel(&(from, number)),
             Ok(Envelope::Answer { number, answer }) => self.asked().answered(number, answer),
-            Ok(Envelope::Gone { node }) => self.asked().gone(&node),
+            Ok(Envelope::Claim { from, number, actor }) => self.claimed(from, number, &actor),
+            Ok(Envelope::Release { from, number }) => self.holds().released(&from, number),
+            Ok(Envelope::Gone { node }) => {
+                self.asked().gone(&node);
+                self.holds().gone(&node);
+            }
             // Only nodes of this program are on the wire: one of them would have a bug.
             Err(error) => eprintln!("node `{}` was sent something else than an envelope: {error}", self.node()),
         }

@@ -10,13 +10,14 @@ use std::{
 
 use distributed_actor::{
     ActorSystem, AnyLocal, BoxFuture, CallError, Callable, CodecError, DeadLetter, DecodeContext, DistributedActor,
-    Local, MethodInfo, RemoteCall, Reply, SystemError, Terminated, WeakAnyLocal, WeakLocal,
+    Local, MethodInfo, RemoteCall, Reply, SystemError, Terminated, WeakAnyLocal, WeakLocal, system::Hold,
 };
 
 use crate::{
     Json, JsonDecoder, JsonEncoder, JsonReply, SampleError, SampleId,
     asked::Asked,
     codec::to_bytes,
+    holds::Holds,
     running::Running,
     wire::{Answer, Invocation, Question, Wire},
 };
@@ -35,6 +36,7 @@ struct Inner {
     actors: Mutex<HashMap<SampleId, WeakAnyLocal<JsonSystem>>>,
     asked: Asked,
     running: Running,
+    holds: Arc<Holds>,
     dead_letters: AtomicU64,
 }
 
@@ -51,6 +53,7 @@ impl JsonSystem {
             actors: Mutex::default(),
             asked: Asked::default(),
             running: Running::default(),
+            holds: Arc::default(),
             dead_letters: AtomicU64::new(0),
         });
         let weak = Arc::downgrade(&inner);
@@ -84,6 +87,10 @@ impl JsonSystem {
 
     pub(crate) fn running(&self) -> &Running {
         &self.inner.running
+    }
+
+    pub(crate) fn holds(&self) -> &Arc<Holds> {
+        &self.inner.holds
     }
 
     /// The actor of that id, if it lives here.
@@ -190,6 +197,14 @@ impl ActorSystem for JsonSystem {
         })
     }
 
+    fn reference_encoded(&self, id: &SampleId) {
+        self.lend(id);
+    }
+
+    fn hold(&self, id: &SampleId) -> Option<Hold> {
+        self.claim(id)
+    }
+
     fn dead_letter(&self, _: DeadLetter) {
         self.inner.dead_letters.fetch_add(1, Ordering::Relaxed);
     }
@@ -207,6 +222,6 @@ fn question(method: &'static MethodInfo, invocation: JsonEncoder, call: &RemoteC
 }
 
 /// No user code runs under these locks, so a poisoned one is as good as any.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
 }

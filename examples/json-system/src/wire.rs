@@ -39,6 +39,16 @@ pub(crate) enum Envelope {
         number: u64,
         answer: Answer,
     },
+    /// `from` has decoded a reference to `actor`, which is to be kept until the release with this number.
+    Claim {
+        from: String,
+        number: u64,
+        actor: SampleId,
+    },
+    Release {
+        from: String,
+        number: u64,
+    },
     /// A node has ended.
     Gone {
         node: String,

@@ -12,6 +12,8 @@ struct OverJson {
 impl SystemUnderTest for OverJson {
     type System = JsonSystem;
 
+    const KEEPS_ACTORS_FOR_REFERENCES: bool = true;
+
     async fn pair(&self) -> (JsonSystem, JsonSystem) {
         let start = |node| JsonSystem::start(node, &self.wire).expect("the name is free");
         (start("near"), start("far"))

@@ -4,4 +4,5 @@ mod contract;
 mod elector;
 mod greeter;
 mod protocols;
+mod streams;
 mod two_systems;
