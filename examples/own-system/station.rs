@@ -1,6 +1,6 @@
 use std::{
     any::type_name,
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     convert::Infallible,
     env,
     error::Error,
@@ -17,7 +17,7 @@ use distributed_actor::{
     ActorId, ActorRef, Bytes, CallError, CancelToken, DeadLetter, NodeId, Outcome, SystemError, distributed_actor,
     error::{CodecError, NetworkError},
     system::{
-        ActorSystem, AnyLocal, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer,
+        ActorSystem, AnyLocal, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer, Hold,
         InvocationDecoder, InvocationEncoder, Local, MethodInfo, Postcard, RemoteCall, Reply, ResultHandler,
         WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target, spawn,
     },
@@ -28,7 +28,7 @@ use tokio::{
     net::{TcpListener, TcpStream},
     process::Command,
     sync::{mpsc, oneshot},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 #[derive(Clone)]
@@ -37,13 +37,14 @@ struct Station {
     next_number: Arc<AtomicU64>,
     actors: Arc<Mutex<HashMap<ActorId, WeakAnyLocal<Station>>>>,
     peers: Arc<Mutex<HashMap<NodeId, Arc<Connection>>>>,
+    loans: Arc<Mutex<Loans>>,
 }
 
 impl Station {
     fn new() -> Self {
         let random = || u128::from(RandomState::new().hash_one(0));
         let id = NodeId::from_bits((random() << 64) | random());
-        Self { id, next_number: Arc::default(), actors: Arc::default(), peers: Arc::default() }
+        Self { id, next_number: Arc::default(), actors: Arc::default(), peers: Arc::default(), loans: Arc::default() }
     }
 
     fn fresh_number(&self) -> u64 {
@@ -125,6 +126,51 @@ impl ActorSystem for Station {
 
     fn dead_letter(&self, letter: DeadLetter) {
         eprintln!("the message `{}` to {} has failed: {}", letter.method, letter.actor, letter.error);
+    }
+
+    fn reference_encoded(&self, id: &ActorId) {
+        let Ok(actor) = self.actor(id) else { return };
+        let loan = (*id, self.fresh_number());
+        self.loans.lock().unwrap().insert(loan, actor);
+        let loans = self.loans.clone();
+        let _ = self.execute(Box::pin(async move {
+            sleep(LOAN_TIME).await;
+            let _actor = loans.lock().unwrap().remove(&loan);
+        }));
+    }
+
+    fn hold(&self, id: &ActorId) -> Option<Hold> {
+        DecodeContext::current()?;
+        if id.node() == self.id {
+            self.end_loan(*id);
+            return None;
+        }
+        let claim = Claim { holds: self.connection_to(id).ok()?.holds.clone(), number: self.fresh_number() };
+        claim.holds.send(Frame::Claim(claim.number, *id)).ok()?;
+        Some(Arc::new(claim))
+    }
+}
+
+const LOAN_TIME: Duration = Duration::from_secs(10);
+
+type Loans = BTreeMap<(ActorId, u64), AnyLocal<Station>>;
+
+impl Station {
+    fn end_loan(&self, id: ActorId) -> Option<AnyLocal<Self>> {
+        let mut loans = self.loans.lock().unwrap();
+        let loan = *loans.range((id, 0)..=(id, u64::MAX)).next()?.0;
+        loans.remove(&loan)
+    }
+}
+
+struct Claim {
+    holds: mpsc::UnboundedSender<Frame>,
+    number: u64,
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        let _ = self.holds.send(Frame::Release(self.number));
     }
 }
 
@@ -293,6 +339,8 @@ enum Frame {
     Request(Request),
     Response(u64, Response),
     Cancel(u64),
+    Claim(u64, ActorId),
+    Release(u64),
 }
 
 impl Frame {
@@ -327,6 +375,8 @@ const OUTBOX_LENGTH: usize = 4 * PENDING_MAX;
 struct Connection {
     peer: NodeId,
     outbox: mpsc::Sender<Bytes>,
+    /// Claims and releases must not be refused, so they bypass the outbox.
+    holds: mpsc::UnboundedSender<Frame>,
     /// This station's requests to the peer.
     pending: Mutex<HashMap<u64, oneshot::Sender<Response>>>,
     /// The peer's calls to this station.
@@ -365,13 +415,20 @@ impl Connection {
     }
 }
 
-async fn write_frames(output: impl AsyncWrite + Unpin, mut outbox: mpsc::Receiver<Bytes>) -> io::Result<Infallible> {
+async fn write_frames(
+    output: impl AsyncWrite + Unpin,
+    mut outbox: mpsc::Receiver<Bytes>,
+    mut holds: mpsc::UnboundedReceiver<Frame>,
+) -> io::Result<Infallible> {
     let mut output = BufWriter::new(output);
     loop {
-        let frame = outbox.recv().await.ok_or(io::ErrorKind::BrokenPipe)?;
+        let frame = tokio::select! {
+            frame = outbox.recv() => frame.ok_or(io::ErrorKind::BrokenPipe)?,
+            Some(frame) = holds.recv() => frame.encode().map_err(|why| io::Error::other(&*why))?,
+        };
         output.write_u32(frame.len() as u32).await?;
         output.write_all(&frame).await?;
-        if outbox.is_empty() {
+        if outbox.is_empty() && holds.is_empty() {
             output.flush().await?;
         }
     }
@@ -380,6 +437,8 @@ async fn write_frames(output: impl AsyncWrite + Unpin, mut outbox: mpsc::Receive
 impl Station {
     async fn read_frames(&self, input: impl AsyncRead + Unpin, connection: &Arc<Connection>) -> io::Result<Infallible> {
         let mut input = BufReader::new(input);
+        // These actors are released when the connection ends.
+        let mut claimed = HashMap::new();
         loop {
             match Frame::read(&mut input).await? {
                 Frame::Request(request) => {
@@ -399,6 +458,10 @@ impl Station {
                     let Some(token) = connection.running.lock().unwrap().remove(&number) else { continue };
                     token.cancel();
                 }
+                Frame::Claim(number, id) => {
+                    claimed.insert(number, self.end_loan(id).or_else(|| self.actor(&id).ok()));
+                }
+                Frame::Release(number) => drop(claimed.remove(&number)),
             }
         }
     }
@@ -452,14 +515,16 @@ impl Station {
             return Err(io::Error::other(format!("station {peer} is already connected")));
         }
         let (outbox, frames) = mpsc::channel(OUTBOX_LENGTH);
-        let connection = Arc::new(Connection { peer, outbox, pending: Mutex::default(), running: Mutex::default() });
+        let (holds, hold_frames) = mpsc::unbounded_channel();
+        let connection =
+            Arc::new(Connection { peer, outbox, holds, pending: Mutex::default(), running: Mutex::default() });
         peers.insert(peer, connection.clone());
 
         let station = self.clone();
         tokio::spawn(async move {
             let Err(why) = tokio::select! {
                 ended = station.read_frames(input, &connection) => ended,
-                ended = write_frames(output, frames) => ended,
+                ended = write_frames(output, frames, hold_frames) => ended,
             };
             // The outbox has closed with the writer, so no further request can become pending.
             station.peers.lock().unwrap().remove(&peer);
@@ -558,6 +623,7 @@ mod contract {
     impl actor_testkit::SystemUnderTest for Stations {
         type System = Station;
         const ENDS_ACTORS_REMOTELY: bool = false;
+        const KEEPS_ACTORS_FOR_REFERENCES: bool = true;
         const SLOWS_SENDERS: bool = true;
 
         async fn pair(&self) -> (Station, Station) {

@@ -7,6 +7,7 @@ include!("../../../../examples/own-system/station.rs");
 mod connections;
 mod processes;
 mod resigning;
+mod streams;
 mod versions;
 
 /// The limit for a test in real time.
