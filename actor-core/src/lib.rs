@@ -165,7 +165,7 @@ pub mod __spans {
 pub mod __streams {
     pub use crate::streams::{
         reader::{DecodedItems, StreamReader},
-        sending::{is_sending, send_stream},
+        sending::{is_in_message, is_sending, send_stream},
         source::{ItemSource, ItemWriter},
     };
 }

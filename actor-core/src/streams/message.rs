@@ -21,22 +21,31 @@ pub(super) const ITEM_LENGTH_MAX: usize = 64 * 1024 * 1024;
 /// Systems of different releases exchange these, so add only variants, at the end.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Message {
-    /// Asks for one part, which goes to the actor with the address `reader`.
+    /// Asks for the part with this number, which goes to the actor with the address `reader`.
     Pull {
         reader: String,
+        number: u64,
     },
     Put(Part),
 }
 
 /// A piece of the encoded items of a batch.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Part {
+    /// The parts of a stream count from 0.
+    pub(super) number: u64,
     pub(super) bytes: Bytes,
     /// Set in the last part of its batch.
     pub(super) summary: Option<Summary>,
 }
 
-#[derive(Serialize, Deserialize)]
+impl Part {
+    pub(super) fn is_last(&self) -> bool {
+        self.summary.as_ref().is_some_and(|summary| summary.end.is_some())
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Summary {
     /// The number of items in the batch.
     pub(super) count: usize,
@@ -56,7 +65,8 @@ impl Message {
         let links = header.parent.as_ref().map(CallScope::to_links).unwrap_or_default();
         let text = links.iter().find_map(compat::stream_message_in);
         let text = text.ok_or_else(|| CodecError::new("the actor system has not sent the call's header"))?;
-        Postcard::read_own(&from_text(text)?)
+        let message = from_text(text).and_then(|bytes| Postcard::read_own(&bytes));
+        message.map_err(|why| CodecError::new(format_args!("the actor system has changed the call's header: {why}")))
     }
 }
 
@@ -89,8 +99,7 @@ impl Request {
     }
 }
 
-/// Answers a call by a failure. The outcome `Executed` confirms the call, because an outcome is all that can be read from the
-/// error type of every system.
+/// Ends a call, which takes a failure.
 pub(super) struct Answer(Option<Box<dyn FnOnce(SystemError) + Send>>);
 
 impl Answer {
@@ -98,9 +107,17 @@ impl Answer {
         Self(Some(on_failure))
     }
 
-    pub(super) fn confirm(mut self) {
-        let why = "this confirms a message of a stream, which has no other reply".into();
-        self.send(SystemError::BadReply { method: MethodInfo::OF_STREAMS.name().into(), why });
+    /// Ends a call whose message was taken. The outcome `Executed` keeps a system from repeating it.
+    pub(super) fn finish(self) {
+        self.finish_with("this is no fault, because the messages of a stream have no reply".into());
+    }
+
+    /// Ends a pull with the failure of its put. The reader looks at that only if the part has not arrived.
+    pub(super) fn pass_on(mut self, of_put: SystemError) {
+        match of_put {
+            SystemError::BadReply { .. } | SystemError::Overloaded { .. } => self.send(of_put),
+            _ => self.finish_with(format!("the call of the stream's reader has ended with: {of_put}")),
+        }
     }
 
     pub(super) fn refuse(mut self, why: impl ToString) {
@@ -108,6 +125,10 @@ impl Answer {
             method: MethodInfo::OF_STREAMS.name().into(),
             why: why.to_string().into(),
         });
+    }
+
+    fn finish_with(mut self, why: String) {
+        self.send(SystemError::BadReply { method: MethodInfo::OF_STREAMS.name().into(), why: why.into() });
     }
 
     fn send(&mut self, error: SystemError) {

@@ -2,17 +2,17 @@
 
 use std::{future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
 
-use actor_wire::{Instant, after, now};
+use actor_wire::Instant;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
     inbox::Requests,
     message::{Message, Request},
 };
-use crate::{BoxFuture, CodecError, DecodeContext, Header, Hold, NetworkError, Outcome, Pauses, Settings, SystemError};
+use crate::{BoxFuture, CodecError, DecodeContext, Header, Hold, Outcome, Settings, SystemError};
 
 /// The timeout of the calls between the two ends, and so the time after which a silent peer counts as lost.
-const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A system that can spawn the actor of an end.
 pub(crate) trait OpensPorts {
@@ -28,19 +28,13 @@ pub(crate) trait Port: OpensPorts + Send + Sync {
     /// Does for the other end what the runtime does for any reference to a remote actor.
     fn hold(&self, peer: &str) -> Result<Option<Hold>, CodecError>;
     /// Calls the other end. Such a call always fails.
-    fn call<'a>(&'a self, peer: &'a str, header: Header) -> BoxFuture<'a, Failure>;
+    fn call<'a>(&'a self, peer: &'a str, header: Header) -> BoxFuture<'a, SystemError>;
     fn stop(&self);
     fn context(&self) -> DecodeContext;
     fn settings(&self) -> &Settings;
     /// Returns `false` if there is no runtime for the task.
     fn execute(&self, task: BoxFuture<'static, ()>) -> bool;
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()>;
-}
-
-/// The error of a call. The outcome is that of the system's own error, which the conversion may have lost.
-pub(crate) struct Failure {
-    pub(super) error: SystemError,
-    pub(super) outcome: Outcome,
 }
 
 /// An end whose actor was just spawned.
@@ -78,28 +72,14 @@ pub(super) fn start(
     Err(CodecError::new("a stream needs a task, but this thread has no runtime"))
 }
 
-/// Sends a message to the other end, and waits until that has confirmed it. Waits for room if the system is overloaded.
-pub(super) async fn send(port: &dyn Port, peer: &str, message: Message) -> Result<(), SystemError> {
+/// Sends a message to the other end. Returns the failure with which that call has ended, also if the message has arrived.
+pub(super) async fn send(port: &dyn Port, peer: &str, message: Message) -> SystemError {
     let timeout = CALL_TIMEOUT.min(port.settings().call_timeout_max);
-    let parent = message.to_scope();
-    let give_up_at = after(timeout);
-    let mut pauses = Pauses::OF_CALLS;
-    loop {
-        let header = Header { parent: parent.clone(), ..Header::new(timeout) };
-        let overdue = port.sleep_until(header.end());
-        let error = match race(port.call(peer, header), overdue).await {
-            Either::First(Failure { outcome: Outcome::Executed, .. }) => return Ok(()),
-            Either::First(Failure { error, .. }) => error,
-            Either::Second(()) => SystemError::Deadline { after: timeout, outcome: Outcome::Unknown },
-        };
-        match error {
-            SystemError::Overloaded { .. } if now() < give_up_at => port.sleep_until(after(pauses.take())).await,
-            SystemError::Network(_) => return Err(error),
-            _ => {
-                let why = format!("the other end of the stream cannot be reached: {error}");
-                return Err(SystemError::Network(NetworkError::without_node(why)));
-            }
-        }
+    let header = Header { parent: message.to_scope(), ..Header::new(timeout) };
+    let overdue = port.sleep_until(header.end());
+    match race(port.call(peer, header), overdue).await {
+        Either::First(error) => error,
+        Either::Second(()) => SystemError::Deadline { after: timeout, outcome: Outcome::Unknown },
     }
 }
 

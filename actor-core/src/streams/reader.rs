@@ -3,19 +3,20 @@
 use std::{
     any::{Any, TypeId},
     cell::Cell,
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     task::{Context, Poll, ready},
 };
 
-use actor_wire::lock;
+use actor_wire::{after, lock, now};
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 use super::{
     message::{BATCH_COUNT_MAX, BATCH_LENGTH_MAX, ITEM_LENGTH_MAX, Message, Part, Request, Summary},
-    port::{Either, OpenedPort, Port, race, send, start},
+    port::{CALL_TIMEOUT, Either, OpenedPort, Port, race, send, start},
 };
-use crate::{CodecError, DecodeContext, Hold, SystemError, catch_panic};
+use crate::{CodecError, DecodeContext, Hold, NetworkError, Pauses, SystemError, catch_panic};
 
 /// Opens a port, if a system of one type is decoding a message.
 type OpenInContext = fn() -> Option<OpenedPort>;
@@ -80,19 +81,23 @@ impl StreamReader {
         if let Some(of_message) = DecodeContext::current() {
             context = context.with_limits(of_message.limits().clone());
         }
+        let (is_decoding, decoded) = oneshot::channel();
+        let arrivals = DecodeContext::of_scope::<Arrivals>().unwrap_or_default();
         let puller = Puller {
             _actor: actor,
-            _source_hold: port.hold(&source)?,
+            _source_hold: arrivals.hold(&*port, &source, is_decoding)?,
             address: port.address()?,
             port: port.clone(),
             requests,
             source,
+            next_number: 0,
             context,
             item_type,
             decode,
         };
         let (sender, deliveries) = mpsc::channel(1);
         let work = async move {
+            let _ = decoded.await;
             race(sender.closed(), puller.deliver(&sender)).await;
         };
         start(&port, ended, Box::pin(work))?;
@@ -117,6 +122,36 @@ impl StreamReader {
     }
 }
 
+/// The streams in the value that is being decoded, by their addresses. Their readers begin when this is dropped.
+///
+/// An untagged enum may decode a stream, drop it, and decode it again in its next variant. The first reader must then neither
+/// take items nor release the source.
+#[derive(Default)]
+struct Arrivals(Mutex<BTreeMap<String, Arrival>>);
+
+struct Arrival {
+    hold: Option<Hold>,
+    _is_decoding: oneshot::Sender<()>,
+}
+
+impl Arrivals {
+    /// Returns the hold of a source, which its readers share.
+    fn hold(
+        &self,
+        port: &dyn Port,
+        source: &str,
+        is_decoding: oneshot::Sender<()>,
+    ) -> Result<Option<Hold>, CodecError> {
+        let earlier = lock(&self.0).remove(source);
+        let hold = match earlier {
+            Some(earlier) => earlier.hold,
+            None => port.hold(source)?,
+        };
+        lock(&self.0).insert(source.into(), Arrival { hold: hold.clone(), _is_decoding: is_decoding });
+        Ok(hold)
+    }
+}
+
 /// The task that pulls batches. It decodes each at once, because the system keeps the actors of references in items only for
 /// a short time.
 struct Puller {
@@ -126,6 +161,7 @@ struct Puller {
     requests: mpsc::Receiver<Request>,
     source: String,
     _source_hold: Option<Hold>,
+    next_number: u64,
     context: DecodeContext,
     item_type: &'static str,
     decode: Decode,
@@ -150,7 +186,7 @@ impl Puller {
     async fn pull_batch(&mut self) -> Result<(Bytes, Summary), SystemError> {
         let mut bytes = Vec::new();
         loop {
-            let Some(part) = self.pull_part().await? else { continue };
+            let part = self.pull_part().await?;
             bytes.extend_from_slice(&part.bytes);
             let count = part.summary.as_ref().map_or(0, |summary| summary.count);
             if bytes.len() > BATCH_LENGTH_MAX + ITEM_LENGTH_MAX || count > BATCH_COUNT_MAX {
@@ -162,20 +198,18 @@ impl Puller {
         }
     }
 
-    /// Returns `None` if the source was quiet. Once a part is there, the answer to its pull is of no interest.
-    async fn pull_part(&mut self) -> Result<Option<Part>, SystemError> {
-        let pull = send(&*self.port, &self.source, Message::Pull { reader: self.address.clone() });
-        match race(self.requests.recv(), pull).await {
-            Either::First(Some(request)) => self.accept(request).map(Some),
-            Either::First(None) => Err(SystemError::ShuttingDown),
-            Either::Second(answered) => answered.map(|()| None),
+    /// Once a part is there, the end of its pull is of no interest.
+    async fn pull_part(&mut self) -> Result<Part, SystemError> {
+        let number = self.next_number;
+        self.next_number += 1;
+        let pulled = pull(&*self.port, &self.source, &self.address, number);
+        match race(receive_part(&mut self.requests, number), pulled).await {
+            Either::First(part) => part.ok_or(SystemError::ShuttingDown),
+            Either::Second(error @ SystemError::Network(_)) => Err(error),
+            Either::Second(error) => {
+                Err(SystemError::Network(NetworkError::without_node(format!("the stream has broken off: {error}"))))
+            }
         }
-    }
-
-    fn accept(&self, request: Request) -> Result<Part, SystemError> {
-        let Message::Put(part) = request.message else { return Err(self.bad_item("the source has sent a pull")) };
-        request.answer.confirm();
-        Ok(part)
     }
 
     fn decode_batch(&self, mut bytes: Bytes, Summary { count, end }: Summary) -> Delivery {
@@ -193,5 +227,31 @@ impl Puller {
 
     fn bad_item(&self, why: &str) -> SystemError {
         SystemError::BadReply { method: format!("an item of type {}", self.item_type).into(), why: why.into() }
+    }
+}
+
+/// Pulls a part, and again after a pause while a system is overloaded. Returns the failure of the last pull.
+async fn pull(port: &dyn Port, source: &str, reader: &str, number: u64) -> SystemError {
+    let give_up_at = after(CALL_TIMEOUT);
+    let mut pauses = Pauses::OF_CALLS;
+    loop {
+        match send(port, source, Message::Pull { reader: reader.into(), number }).await {
+            SystemError::Overloaded { .. } if now() < give_up_at => port.sleep_until(after(pauses.take())).await,
+            error => return error,
+        }
+    }
+}
+
+/// Waits for the part with this number. A system that repeats calls may bring an earlier one again.
+async fn receive_part(requests: &mut mpsc::Receiver<Request>, number: u64) -> Option<Part> {
+    loop {
+        let Request { message, answer, .. } = requests.recv().await?;
+        match message {
+            Message::Put(part) if part.number == number => {
+                answer.finish();
+                return Some(part);
+            }
+            _ => answer.refuse(format_args!("the reader waits for part {number}")),
+        }
     }
 }

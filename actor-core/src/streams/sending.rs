@@ -2,6 +2,7 @@
 
 use std::{
     cell::RefCell,
+    collections::BTreeSet,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -21,11 +22,12 @@ scoped_tls_hkt::scoped_thread_local!(static MESSAGE: for<'a> &'a OutgoingMessage
 struct OutgoingMessage<'a> {
     system: &'a dyn OpensPorts,
     streams: RefCell<SentStreams>,
+    addresses: RefCell<BTreeSet<String>>,
 }
 
 /// Runs `encode`, which writes a message of `system`. Returns the streams in that message.
 pub(crate) fn sending(system: &dyn OpensPorts, encode: &mut dyn FnMut()) -> SentStreams {
-    let message = OutgoingMessage { system, streams: RefCell::default() };
+    let message = OutgoingMessage { system, streams: RefCell::default(), addresses: RefCell::default() };
     MESSAGE.set(&message, encode);
     message.streams.into_inner()
 }
@@ -34,6 +36,12 @@ pub(crate) fn sending(system: &dyn OpensPorts, encode: &mut dyn FnMut()) -> Sent
 #[must_use]
 pub fn is_sending() -> bool {
     MESSAGE.is_set()
+}
+
+/// Returns `true` if the stream with this address is part of the message that is being encoded.
+#[must_use]
+pub fn is_in_message(address: &str) -> bool {
+    is_sending() && MESSAGE.with(|message| message.addresses.borrow().contains(address))
 }
 
 /// Offers a stream to the receiver of the message that is being encoded. Returns the address to write into that message.
@@ -47,6 +55,7 @@ pub fn send_stream(items: Box<dyn ItemSource>) -> Result<String, CodecError> {
     MESSAGE.with(|message| {
         let (address, port) = source::offer(message.system, items, |system, encode| drop(sending(system, encode)))?;
         message.streams.borrow_mut().0.push(port);
+        message.addresses.borrow_mut().insert(address.clone());
         Ok(address)
     })
 }

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 
 use super::{
     message::{BATCH_COUNT_MAX, BATCH_LENGTH_MAX, ITEM_LENGTH_MAX, Message, PART_LENGTH_MAX, Part, Request, Summary},
-    port::{Either, OpenedPort, OpensPorts, Port, race, send, start},
+    port::{CALL_TIMEOUT, Either, OpenedPort, OpensPorts, Port, race, send, start},
 };
 use crate::{CodecError, EncodeBuffer, SystemError, catch_panic, system::abilities::lacks_holds};
 
@@ -68,7 +68,7 @@ pub(super) fn offer(
     if !port.lend() {
         return Err(CodecError::new(lacks_holds()));
     }
-    let source = Source { port: port.clone(), items, as_message, reader: None };
+    let source = Source { port: port.clone(), items, as_message, reader: None, unsent: None, sent: None };
     start(&port, ended, Box::pin(source.serve(requests)))?;
     Ok((address, port))
 }
@@ -79,6 +79,9 @@ struct Source {
     as_message: AsMessage,
     /// The address of the end that has pulled first.
     reader: Option<String>,
+    unsent: Option<Batch>,
+    /// The last part, which the reader may pull again.
+    sent: Option<Part>,
 }
 
 /// The encoded items that are not sent yet.
@@ -90,45 +93,39 @@ struct Batch {
 impl Source {
     /// Answers each pull with one part, until the stream has ended.
     async fn serve(mut self, mut requests: mpsc::Receiver<Request>) {
-        let mut unsent = None;
         while let Some(Request { message, timeout, answer }) = requests.recv().await {
-            let reader = match self.admit(message) {
-                Ok(reader) => reader,
+            let (reader, number) = match self.admit(message) {
+                Ok(pull) => pull,
                 Err(why) => {
                     answer.refuse(why);
                     continue;
                 }
             };
-            let batch = match unsent.take() {
-                Some(batch) => Some(batch),
-                // The rest of the time is for the ways of the call and of its answer.
-                None => self.next_batch(timeout / 3).await,
+            let part = match self.sent.take() {
+                Some(part) if part.number == number => part,
+                // The rest of the time is for the ways of the pull and of the part.
+                _ => self.next_part(number, timeout.min(CALL_TIMEOUT) / 3).await,
             };
-            let Some(mut batch) = batch else {
-                answer.confirm();
-                continue;
+            let failure = send(&*self.port, &reader, Message::Put(part.clone())).await;
+            let is_over = match failure {
+                // The reader pulls again. Waiting here would keep the place of its pull, which another stream's part may need.
+                SystemError::Overloaded { .. } => false,
+                SystemError::Deadline { .. } | SystemError::UnknownActor { .. } | SystemError::UnknownNode { .. } => {
+                    true
+                }
+                _ => part.is_last(),
             };
-            let part = if batch.bytes.len() > PART_LENGTH_MAX {
-                let bytes = batch.bytes.split_to(PART_LENGTH_MAX);
-                unsent = Some(batch);
-                Part { bytes, summary: None }
-            } else {
-                Part { bytes: batch.bytes, summary: Some(batch.summary) }
-            };
-            let is_last = part.summary.as_ref().is_some_and(|summary| summary.end.is_some());
-            if let Err(error) = send(&*self.port, &reader, Message::Put(part)).await {
-                return answer.refuse(error);
-            }
-            answer.confirm();
-            if is_last {
+            answer.pass_on(failure);
+            if is_over {
                 return;
             }
+            self.sent = Some(part);
         }
     }
 
-    /// Returns the address of the reader, if the message is a pull of the stream's only reader.
-    fn admit(&mut self, message: Message) -> Result<String, CodecError> {
-        let Message::Pull { reader } = message else { return Err(CodecError::new("a source takes no items")) };
+    /// Returns the reader's address and the part's number, if the stream's only reader pulls the last part or the next one.
+    fn admit(&mut self, message: Message) -> Result<(String, u64), CodecError> {
+        let Message::Pull { reader, number } = message else { return Err(CodecError::new("a source takes no items")) };
         match &self.reader {
             Some(first) if *first != reader => return Err(CodecError::new("the stream has another reader")),
             Some(_) => {}
@@ -138,7 +135,29 @@ impl Source {
                 self.reader = Some(reader.clone());
             }
         }
-        Ok(reader)
+        let is_in_order = match &self.sent {
+            Some(sent) => number == sent.number || number == sent.number + 1,
+            None => number == 0,
+        };
+        if !is_in_order {
+            return Err(CodecError::new(format_args!("the pull of part {number} is out of order")));
+        }
+        Ok((reader, number))
+    }
+
+    /// Returns an empty part if the source is quiet for `patience`.
+    async fn next_part(&mut self, number: u64, patience: Duration) -> Part {
+        let batch = match self.unsent.take() {
+            Some(batch) => Some(batch),
+            None => self.next_batch(patience).await,
+        };
+        let Some(mut batch) = batch else { return Part { number, bytes: Bytes::new(), summary: None } };
+        if batch.bytes.len() <= PART_LENGTH_MAX {
+            return Part { number, bytes: batch.bytes, summary: Some(batch.summary) };
+        }
+        let bytes = batch.bytes.split_to(PART_LENGTH_MAX);
+        self.unsent = Some(batch);
+        Part { number, bytes, summary: None }
     }
 
     /// Returns the next batch, or `None` if the source is quiet for `patience`.

@@ -13,14 +13,14 @@ use tokio::sync::oneshot;
 use super::{
     inbox::{Inbox, Requests},
     message::{Answer, from_text, to_text},
-    port::{Failure, OpenedPort, OpensPorts, Port},
+    port::{OpenedPort, OpensPorts, Port},
     reader,
 };
 use crate::{
     ActorIdentity, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, Callable, CancelToken, Codec, CodecError,
     Context, DecodeContext, DistributedActor, EncodeBuffer, Entry, Header, Hold, Incoming, InvocationEncoder,
-    MethodInfo, MethodTypes, Never, Outcome, Postcard, Proxy, RemoteCall, Reply, ResultHandler, Schema, Settings,
-    SystemError, SystemFailure, Target, WeakAnyLocal, WeakLocal,
+    MethodInfo, MethodTypes, Never, Postcard, Proxy, RemoteCall, Reply, ResultHandler, Schema, Settings, SystemError,
+    Target, WeakAnyLocal, WeakLocal,
     cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, Counted, Remains},
     lifecycle::options::CellOptions,
     system::{AnyEntry, SharedContext, abilities},
@@ -194,13 +194,11 @@ impl<S: ActorSystem> Port for PortOn<S> {
         Ok(self.system.hold(&id))
     }
 
-    fn call<'a>(&'a self, peer: &'a str, header: Header) -> BoxFuture<'a, Failure> {
+    fn call<'a>(&'a self, peer: &'a str, header: Header) -> BoxFuture<'a, SystemError> {
         let method = MethodInfo::OF_STREAMS;
         Box::pin(async move {
             // `hold` has read this address before.
-            let Ok(id) = id_in(peer) else {
-                return Failure { error: SystemError::Cancelled, outcome: Outcome::Unknown };
-            };
+            let Ok(id) = id_in(peer) else { return SystemError::Cancelled };
             let mut encoder = self.system.make_invocation_encoder_for(&id, method);
             let error = match encoder.done() {
                 Ok(()) => {
@@ -210,7 +208,7 @@ impl<S: ActorSystem> Port for PortOn<S> {
                 }
                 Err(error) => error,
             };
-            Failure { error: system_error(&error), outcome: error.outcome() }
+            system_error(&error)
         })
     }
 

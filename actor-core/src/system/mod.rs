@@ -106,10 +106,14 @@ impl Drop for Ending {
 /// - The two actors call each other with the method `distributed_actor::StreamEnd::receive`, so each node has to reach the other.
 ///   These calls have no credential. A system that demands one has to admit them by that name.
 /// - The runtime knows no type that each encoding accepts. So the items travel in the [header](RemoteCall::header) of those calls,
-///   in [`Postcard`](crate::Postcard)'s encoding with names, and at most 44 KiB at a time. For the same reason, the handler of such a call always
-///   gets a failure. A [`BadReply`](SystemError::BadReply) confirms the call: leave these out if you count failed calls.
-/// - While its source is quiet, a stream has one pending call, which is renewed every 10 s. A call without an answer for 30 s
-///   ends the stream with [`Network`](SystemError::Network). So does a shutdown of the source's system, without a drain time.
+///   in [`Postcard`](crate::Postcard)'s encoding with names. Send the header unchanged. It takes at most 44 KiB, and carries
+///   at most 32 KiB of items for each round trip.
+/// - For the same reason, each of these calls ends with a failure, usually [`BadReply`](SystemError::BadReply). Leave this method
+///   out if you log or count failed calls.
+/// - While its source is quiet, a stream has one pending call, which is renewed every 10 s. After 30 s of silence, or if a call
+///   does not arrive, the stream ends with [`Network`](SystemError::Network). So it does at a shutdown of the source's system,
+///   without a drain time. After [`Overloaded`](SystemError::Overloaded), it tries again for 30 s, unless the system has an error
+///   type of its own.
 /// - At most 1,024 items wait for the reader. An item may take 64 MiB.
 /// - Each end has a task. On a thread without a runtime, a stream can be sent and received only if the system implements
 ///   [`execute`](Self::execute).

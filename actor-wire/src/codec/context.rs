@@ -23,6 +23,8 @@ pub struct DecodeContext {
     is_named: bool,
     /// Set if the input is a gateway's JSON.
     json: Option<&'static JsonForms>,
+    /// See [`of_scope`](Self::of_scope). Only the copy in a scope has it.
+    of_scope: Option<Arc<dyn Any + Send + Sync>>,
 }
 
 /// The forms of JSON that only a gateway knows.
@@ -45,7 +47,15 @@ impl DecodeContext {
     }
 
     pub(super) fn of(system: Arc<dyn Any + Send + Sync>) -> Self {
-        Self { system, limits: DecodeLimits::default(), memory: None, written: None, is_named: false, json: None }
+        Self {
+            system,
+            limits: DecodeLimits::default(),
+            memory: None,
+            written: None,
+            is_named: false,
+            json: None,
+            of_scope: None,
+        }
     }
 
     /// Opens a [`scope`](Self::scope) for the parts of a value that is written with names.
@@ -136,7 +146,17 @@ impl DecodeContext {
     /// Returns the context of the innermost [`scope`](Self::scope), for a `Deserialize` impl that decodes nested bytes.
     #[must_use]
     pub fn current() -> Option<Self> {
-        CURRENT.with_borrow(Clone::clone).map(|context| context.with_json(None))
+        CURRENT.with_borrow(Clone::clone).map(|context| Self { json: None, of_scope: None, ..context })
+    }
+
+    /// Returns a value that is dropped with the innermost scope, and that all callers in that scope share. A scope has only one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_scope<T: Default + Any + Send + Sync>() -> Option<Arc<T>> {
+        CURRENT.with_borrow_mut(|current| {
+            let value = current.as_mut()?.of_scope.get_or_insert_with(|| Arc::new(T::default()));
+            value.clone().downcast().ok()
+        })
     }
 
     /// Lowers the heap that later decoders of nested bytes in the innermost scope may take.

@@ -261,7 +261,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
                 return (sent.position, Follows::<T>::new()).serialize(serializer);
             }
             // Some encodings write a value twice, the first time to learn its length.
-            Items::Lent(address) if Trial::is_running() || __streams::is_sending() => {
+            Items::Lent(address) if Trial::is_running() || __streams::is_in_message(address) => {
                 if Trial::is_running() {
                     Trial::meets_stream(&Arc::default());
                 }
