@@ -206,7 +206,7 @@ const DUTIES: &[(&str, &str)] = &[
     (
         "A stream travels as calls between two hidden actors. `ActorSystem::reference_encoded` and `hold` must keep its \
          source alive, and release it when the `Hold` is dropped. `remote_call` must send the whole `call.header()`, which \
-         has the items, and return what `ResultHandler::on_failure` receives with its outcome.",
+         has the items. Each of the two systems must be able to call the other.",
         "a_stream_goes_there_and_back an_empty_stream_ends
          an_item_does_not_wait_for_the_next_one the_error_of_a_source_follows_its_items
          a_reader_slows_its_source_and_drops_it references_in_items_keep_their_actors_alive

@@ -15,3 +15,4 @@ mod proxy;
 mod raw_peer;
 mod released_system;
 mod scenarios;
+mod switchboard;

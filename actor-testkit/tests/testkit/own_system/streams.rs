@@ -316,6 +316,8 @@ async fn a_silent_station_fails_the_reader() {
     assert!(timeout(HOUR, numbers.next()).await.is_err());
     let end = timeout(Duration::from_secs(31), numbers.next()).await;
     assert!(matches!(end, Ok(Some(Err(SystemError::Network(_))))), "{end:?}");
+    sleep(Duration::from_secs(11)).await;
+    assert_eq!(publisher.subscribers(), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -376,6 +378,29 @@ async fn more_streams_than_a_station_has_places_wait_for_their_turns() {
     let (_, bundle) = scene.remote.bundle(bundle, tagged).await.unwrap();
     for (number, other) in (0..).zip(bundle.others) {
         assert_eq!(read(other).await, [number]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn streams_in_both_directions_may_take_all_places() {
+    let scene = Scene::new().await;
+    let near = spawn(&scene.pair.client, Relay::default());
+    let far = ActorRef::<Relay>::resolve(&scene.pair.server, *near.id()).unwrap();
+    let publisher = Publisher::new();
+    let mut readers = Vec::new();
+    for _ in 0..PENDING_MAX - 1 {
+        readers.push(scene.download(publisher.subscribe()).await);
+        near.keep(publisher.subscribe()).await.unwrap();
+        readers.push(far.take().await.unwrap());
+    }
+    scene.local.keep(publisher.subscribe()).await.unwrap();
+    near.keep(publisher.subscribe()).await.unwrap();
+    let (down, up) = tokio::join!(scene.remote.take(), far.take());
+    readers.extend([down.unwrap(), up.unwrap()]);
+    settle().await;
+    publisher.publish(1);
+    for mut reader in readers {
+        assert_eq!(timeout(Duration::from_secs(5), reader.next()).await, Ok(Some(Ok(1))));
     }
 }
 
