@@ -12,7 +12,7 @@
 //! | sending a call | [`InvocationEncoder`], [`RemoteCall`], [`CallHeader`] |
 //! | receiving a call | [`InvocationDecoder`], [`execute_distributed_target`], [`ResultHandler`], [`encode_result`], [`Permit`] |
 //! | the origin of a call | [`CallScope`], [`ChainLink`], [`Peer`], [`TraceParent`] |
-//! | encodings | [`Codec`], [`Postcard`], [`Protobuf`], [`EncodeBuffer`], [`Segments`], [`DecodeContext`], [`DecodeLimits`], [`Schema`] |
+//! | encodings | [`Codec`], [`Postcard`], [`Protobuf`], [`ProtoRef`], [`EncodeBuffer`], [`Segments`], [`DecodeContext`], [`DecodeLimits`], [`Schema`] |
 //! | remote references and links | [`Hold`], [`LinkSignal`] |
 //! | starting actors on other nodes | [`SpawnSystem`], [`Spawn`], [`Started`], [`Orphan`], [`Constructor`], [`Constructed`], [`ConstructorEntry`], [`Pace`] |
 //! | restarts and entities | [`RestartableActor`], [`EntitySystem`], [`OnceNumbers`] |
@@ -26,8 +26,6 @@
 //! [`Node`]: crate::Node
 //! [`Transport`]: crate::transport::Transport
 
-#[cfg(feature = "protobuf")]
-pub use actor_core::Protobuf;
 pub use actor_core::{
     ActorIdentity, ActorSystem, AnyLocal, AnyRef, Arguments, As, BoxFuture, CallHeader, CallResult, CallScope,
     Callable, ChainLink, Codec, Constructed, Constructor, ConstructorEntry, Decide, DecodeContext, DecodeLimits,
@@ -39,4 +37,6 @@ pub use actor_core::{
     WeakLocal, encode_result, execute_distributed_target, reserve, shutdown, spawn, spawn_cloned, spawn_cloned_with,
     spawn_pool, spawn_pool_with, spawn_with, try_spawn_with,
 };
+#[cfg(feature = "protobuf")]
+pub use actor_core::{ProtoRef, Protobuf};
 pub use actor_transport::Foreign;

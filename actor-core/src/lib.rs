@@ -20,6 +20,8 @@ pub use actor_macros::{distributed, distributed_actor};
 /// A byte string. As a whole argument or result, it is sent without a copy from 2 KiB on.
 pub use bytes::Bytes;
 
+#[cfg(feature = "protobuf")]
+pub use self::call::proto_ref::ProtoRef;
 pub use self::{
     call::{
         Call,

@@ -52,6 +52,9 @@ mod rare_fields;
 mod reply;
 
 #[cfg(feature = "protobuf")]
+#[doc(hidden)]
+pub use self::codec::ProstMessage;
+#[cfg(feature = "protobuf")]
 pub use self::codec::Protobuf;
 pub use self::{
     clock::later,

@@ -30,6 +30,7 @@ pages! {
 #[doc = include_str!("../../actor-gateway/src/example.md")]
 #[doc = include_str!("../../actor-gateway/src/outgoing/service.md")]
 #[doc = include_str!("../../actor-wire/src/examples/via.md")]
+#[doc = include_str!("../../actor-core/src/examples/proto_ref.md")]
 #[doc = include_str!("../../actor-core/src/examples/remind.md")]
 #[doc = include_str!("../../actor-core/src/examples/exactly_once.md")]
 #[doc = include_str!("../../actor-transport/src/examples/spawn_where.md")]

@@ -47,6 +47,7 @@ mod overload;
 mod owned_resources;
 mod peer;
 mod processes;
+mod proto_refs;
 mod proxies;
 mod quic;
 mod replicas;

@@ -26,6 +26,8 @@ pub(crate) mod peer;
 pub(crate) mod peer_answer;
 mod polling;
 pub(crate) mod progress;
+#[cfg(feature = "protobuf")]
+pub(crate) mod proto_ref;
 pub(crate) mod queued;
 pub(crate) mod recorder;
 pub(crate) mod reference;

@@ -27,7 +27,7 @@ use std::fmt::Display;
 use bytes::Bytes;
 
 #[cfg(feature = "protobuf")]
-pub use self::protobuf::Protobuf;
+pub use self::protobuf::{ProstMessage, Protobuf};
 pub use self::{
     buffer::{EncodeBuffer, KeptMessage, Segments},
     context::{DecodeContext, JsonForms},

@@ -11,11 +11,23 @@ use super::{Codec, CodecError, DecodeContext, EncodeBuffer};
 /// `String`, `Vec<u8>`, `Bytes` and `()` are messages, too: the wrappers of `google.protobuf`.
 ///
 /// Each value is preceded by its length, as a varint. `Node` has the requirement [`Postcard`](super::Postcard), and carries a
-/// message in a [`Via`](super::Via). An actor reference is no message, so it cannot be an argument under this requirement.
+/// message in a [`Via`](super::Via). Under this requirement, an actor reference travels as a `ProtoRef`.
 #[derive(Debug)]
 pub enum Protobuf {}
 
-impl<T: Message + Default> Codec<T> for Protobuf {
+/// A message of `prost`. This trait only gives the compiler's error its text.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot travel under the requirement `Protobuf`",
+    label = "is not a message of the crate `prost`",
+    note = "derive `prost::Message` for a type of your own, and put a list or an option into such a message",
+    note = "in place of an `ActorRef<A>`, write `ProtoRef<A>`"
+)]
+pub trait ProstMessage: Message + Default {}
+
+#[diagnostic::do_not_recommend]
+impl<T: Message + Default> ProstMessage for T {}
+
+impl<T: ProstMessage> Codec<T> for Protobuf {
     fn encode(value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError> {
         let mut message = Vec::new();
         value.encode_length_delimited(&mut message).map_err(CodecError::new)?;
