@@ -24,6 +24,7 @@ pages! {
 #[doc = include_str!("../actor-core/src/examples/group.md")]
 #[doc = include_str!("../actor-core/src/examples/dispatcher.md")]
 #[doc = include_str!("../actor-core/src/examples/tasks.md")]
+#[doc = include_str!("../actor-macros/src/generic_callers.md")]
 #[doc = include_str!("../actor-macros/src/hooks.md")]
 #[doc = include_str!("../actor-macros/src/reentrant.md")]
 #[doc = include_str!("../actor-core/src/examples/reference.md")]

@@ -219,6 +219,7 @@ pub mod __macro {
                 BareActor, Flag, Mark, Marked, NotMarked, Numbered, NumberedExtension, NumberedOwnImpl, NumberedPart,
                 OwnImpl, Select,
             },
+            bounds::{HidesUnit, Implies, ImpliesCodec, Keeps, NamesType, OrUnit, Reference, Serde, same_type},
             chain::{
                 Chain, ContextKind, Failed, KindOf, Names, NoParts, OnActor, OnObject, Part, Parts, Slot, Supertrait,
                 View, Viewed,

@@ -12,7 +12,7 @@ use syn::{
 use crate::{
     diagnostics::Errors,
     fragments,
-    method_generics::TypeList,
+    method_generics::{ListName, TypeList},
     model::{ActorOptions, Cancellation, CfgCondition, MethodOptions},
 };
 
@@ -36,6 +36,7 @@ const CANCELLABLE: &str = "cancellable";
 const RESULT: &str = "result";
 const REENTRANT: &str = "reentrant";
 const EXTEND: &str = "extend";
+const REFERENCE: &str = "reference";
 const SPAWN: &str = "spawn";
 const URGENT: &str = "urgent";
 const IDEMPOTENT: &str = "idempotent";
@@ -55,6 +56,9 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
             set_once(&mut options.krate, option, path, errors);
         } else if option == NAME {
             set_once(&mut options.name, option, name(option, input)?, errors);
+        } else if option == REFERENCE {
+            let name = value_with(option, "the name of a new trait: `reference = WorkerRef`", input, trait_name)?;
+            set_once(&mut options.reference, option, name, errors);
         } else if option == REENTRANT {
             set_once(&mut options.reentrant, option, flag(option, input)?.span(), errors);
         } else if option == EXTEND {
@@ -62,8 +66,8 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
         } else if option == COMPLETE || option == CANCELLABLE {
             set_cancellation(&mut options.cancellation, flag(option, input)?, errors);
         } else {
-            let known = "`system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable`, `extend` and \
-                         `crate = path`";
+            let known = "`system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable`, `extend`, \
+                         `reference = Name` and `crate = path`";
             return Err(unknown(option, DISTRIBUTED_ACTOR, known));
         }
         Ok(())
@@ -333,7 +337,7 @@ fn duration(input: ParseStream<'_>) -> syn::Result<Expr> {
     }
 }
 
-/// Reads `T in [..]`.
+/// Reads `T in [..]`, and the `as Name` after it.
 fn type_list(input: ParseStream<'_>) -> syn::Result<TypeList> {
     let read = || -> syn::Result<TypeList> {
         let parameter = input.parse()?;
@@ -341,10 +345,25 @@ fn type_list(input: ParseStream<'_>) -> syn::Result<TypeList> {
         let content;
         syn::bracketed!(content in input);
         let types = Punctuated::<Type, Token![,]>::parse_terminated.parse2(content.parse()?)?;
-        Ok(TypeList { parameter, types: types.into_iter().map(fragments::kept_whole).collect() })
+        Ok(TypeList { parameter, types: types.into_iter().map(fragments::kept_whole).collect(), name: None })
     };
     let message = "`for` takes a type parameter and a list of types: `for T in [u32, String]`";
-    read().map_err(|error| syn::Error::new(error.span(), message))
+    let mut list = read().map_err(|error| syn::Error::new(error.span(), message))?;
+    if input.parse::<Option<Token![as]>>()?.is_some() {
+        let message = "`as` takes the name of a new trait: `for T in [u32, String] as Value`";
+        let name = trait_name(input).map_err(|error| syn::Error::new(error.span(), message))?;
+        list.name = Some(ListName::Chosen(name));
+    }
+    Ok(list)
+}
+
+/// Reads the name of a trait that the macro declares. It has no path, and no generic parameters.
+fn trait_name(input: ParseStream<'_>) -> syn::Result<Ident> {
+    let name = input.parse()?;
+    if input.peek(Token![::]) || input.peek(Token![<]) {
+        return Err(input.error("expected a name alone"));
+    }
+    Ok(name)
 }
 
 fn name(option: &Ident, input: ParseStream<'_>) -> syn::Result<LitStr> {

@@ -283,6 +283,7 @@ pub(crate) fn method_of_protocol(method: &Method, protocol: &Ident, errors: &mut
 pub(crate) fn implementation(item: &ItemImpl, options: &ActorOptions, errors: &mut Errors) -> Option<Ident> {
     let before = errors.count();
     not_extended(options, errors);
+    no_reference(options, errors);
     if let Some(name) = &options.name {
         errors.at(name, "the protocol names its methods: put this option on the trait");
     }
@@ -291,6 +292,13 @@ pub(crate) fn implementation(item: &ItemImpl, options: &ActorOptions, errors: &m
     }
     let ident = header(item, errors);
     if errors.count() > before { None } else { ident }
+}
+
+/// Checks that an impl does not have the option `reference`.
+pub(crate) fn no_reference(options: &ActorOptions, errors: &mut Errors) {
+    if let Some(name) = &options.reference {
+        errors.at(name, "`reference` names the references of a protocol: put this option on the trait");
+    }
 }
 
 fn not_extended(options: &ActorOptions, errors: &mut Errors) {

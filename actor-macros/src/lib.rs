@@ -37,6 +37,7 @@ use proc_macro::TokenStream;
 /// - `complete` or `cancellable`: applies to all methods of the actor that do not choose themselves, see below.
 /// - `extend`: marks a further impl of an actor that is not generic, in any module of its crate. The methods take their
 ///   names from the impl without `extend`, which also has the hooks.
+/// - `reference = Name`: on a protocol, declares a bound for its references: see [generic callers](#generic-callers).
 /// - `crate = path`: the path of the facade crate.
 ///
 /// # Methods
@@ -56,7 +57,8 @@ use proc_macro::TokenStream;
 ///   actors, whose methods can wait themselves.
 /// - `result`: the return type is a `Result` under another name. Needed only if the type mentions a generic parameter
 ///   of the impl or the method.
-/// - `for T in [u32, String]`: the types for a generic parameter, see below.
+/// - `for T in [u32, String]`: the types for a generic parameter, see below. `as Name` after the list declares a bound
+///   for [generic callers](#generic-callers).
 ///
 /// A parameter `#[ctx] ctx: &Context<Self>` receives the actor's own context. Callers do not pass it.
 ///
@@ -108,8 +110,6 @@ use proc_macro::TokenStream;
 ///   the option `result`. An error that depends on `T`, such as `T::Err`, has to be one that can be encoded.
 /// - The future of an `AsyncFnOnce` is not known to be `Send`. Take a closure that returns a `BoxFuture` instead.
 /// - In the closure of a timer or an input, pass an owned value for a generic parameter such as `S: Into<String>`.
-/// - A call has to name a listed type. So one generic function cannot pass its `T` on to such a method, except through a trait of yours
-///   that makes the call for each type.
 /// - Wrap a listed type with a lifetime or a `dyn` in a struct of your own, in a protocol, in a constructor, and beside an `impl Trait`.
 ///   Otherwise rustc cannot prove that the caller's future is `Send`, and reports an implementation that is "not general enough".
 ///
@@ -139,6 +139,11 @@ use proc_macro::TokenStream;
 ///
 /// If a method of a protocol has a `#[ctx]` parameter, only actors can implement the trait.
 ///
+/// # Generic callers
+/// Two options declare a trait beside the item, which generic code takes as its one bound.
+///
+#[doc = include_str!("generic_callers.md")]
+///
 /// # Borrowed parameters
 ///
 /// | the method takes | what travels |
@@ -155,8 +160,8 @@ use proc_macro::TokenStream;
 ///
 /// # Generated items
 /// Beside an actor or a protocol `Shop`, the macro declares the proxy `ShopMethods`, to which `ActorRef<Shop>`
-/// dereferences. If `Shop` is generic, it also declares the trait `ShopCodec`. All its other names begin with two
-/// underscores.
+/// dereferences. If `Shop` is generic, it also declares the trait `ShopCodec`. All other names that you have not
+/// chosen begin with two underscores.
 ///
 /// For each method, a thunk unpacks the arguments, calls the method, and splits the result into a value or an error.
 /// Local and remote calls use the same thunk, but only remote calls are encoded. The dispatch table `Shop::METHODS`

@@ -57,6 +57,23 @@ pub(crate) fn without_lifetimes(all: &Generics) -> Generics {
 pub(crate) struct TypeList {
     pub(crate) parameter: Ident,
     pub(crate) types: Vec<Type>,
+    /// The trait of these types, if code beside the impl has to name it.
+    pub(crate) name: Option<ListName>,
+}
+
+/// The name of a list's trait.
+pub(crate) enum ListName {
+    /// The user has written `as Name`.
+    Chosen(Ident),
+    /// Only the trait of the option `reference` needs a name.
+    Hidden(Ident),
+}
+
+impl TypeList {
+    pub(crate) fn name(&self) -> Option<&Ident> {
+        let (ListName::Chosen(name) | ListName::Hidden(name)) = self.name.as_ref()?;
+        Some(name)
+    }
 }
 
 /// One type from each list of a method.

@@ -109,6 +109,8 @@ pub(crate) struct ActorOptions {
     pub(crate) cancellation: Option<Cancellation>,
     /// Where the user wrote `extend`.
     pub(crate) extend: Option<Span>,
+    /// The name of the trait for the references to a protocol's actors.
+    pub(crate) reference: Option<Ident>,
 }
 
 impl ActorOptions {
@@ -227,6 +229,11 @@ impl Method {
 
     pub(crate) fn has_lists(&self) -> bool {
         !self.options.lists.is_empty()
+    }
+
+    /// Returns `true` if generic code can call the method with a type parameter of its own.
+    pub(crate) fn has_named_list(&self) -> bool {
+        self.options.lists.iter().any(|list| list.name.is_some())
     }
 
     /// Returns the method's entries in the tables. A method without lists has one.

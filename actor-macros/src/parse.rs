@@ -12,7 +12,7 @@ use crate::{
     check,
     diagnostics::Errors,
     hook::{self, FoundHook},
-    method_generics::{MethodGenerics, Signatures},
+    method_generics::{ListName, MethodGenerics, Signatures},
     model::{Actor, ActorOptions, Argument, Hook, Implementation, Method, MethodOptions, Parameter, SelfParameter},
     shape::{self, BorrowShape, Spelling, UsedAs},
     tokens,
@@ -82,6 +82,8 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     check::timeouts(&item.generics, check::SelfType::Actor, &mut methods, errors);
     check::names(&mut methods, errors);
     check::names(&mut constructors, errors);
+    check::generics::shared_names(methods.iter_mut().chain(&mut constructors), errors);
+    check::no_reference(&options, errors);
     let ident = check::header(item, errors);
     // Under `#[cfg]`, a name may occur both with and without the attribute. The proxy can have it only once.
     undistributed.retain(|name| methods.iter().all(|method: &Method| method.ident != *name));
@@ -146,6 +148,10 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
         check::method_of_protocol(method, &item.ident, errors);
         errors.count() == before
     });
+    check::generics::shared_names(methods.iter_mut(), errors);
+    if let Some(reference) = &options.reference {
+        name_all_lists(&mut methods, reference);
+    }
     check::system(&options, errors)?;
     for parameter in item.generics.type_params_mut().filter(|parameter| !options.is_system(&parameter.ident)) {
         add_bounds_of_messages(parameter);
@@ -172,6 +178,17 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
         undistributed: Vec::new(),
         is_protocol: true,
     })
+}
+
+/// Gives each list a name, by which the methods of the trait `reference` can demand its types.
+fn name_all_lists(methods: &mut [Method], reference: &Ident) {
+    for method in methods {
+        let prefix = format!("__{}_{}", tokens::plain_name(reference), method.name());
+        for list in &mut method.options.lists {
+            let name = format!("{prefix}_{}", tokens::plain_name(&list.parameter));
+            list.name.get_or_insert(ListName::Hidden(tokens::ident(&name, list.parameter.span())));
+        }
+    }
 }
 
 /// Adds `Send + 'static` to a parameter of a protocol. Each call needs them, so the user need not write them.

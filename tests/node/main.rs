@@ -43,6 +43,7 @@ mod metadata;
 mod network_paths;
 mod polled_calls;
 mod processes;
+mod protocol_references;
 mod references;
 mod relay;
 mod remote_lifetimes;

@@ -230,7 +230,9 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     pub fn local(this: &Self) -> Option<&Local<A>> {
         this.target().as_local()
     }
+}
 
+impl<A: ?Sized + Callable, C: ?Sized> ActorRef<A, C> {
     pub(crate) fn target(&self) -> &Target<A> {
         self.methods.target()
     }

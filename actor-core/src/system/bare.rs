@@ -16,7 +16,8 @@ use crate::{ActorSystem, Callable, Context, DistributedActor, Entry, Never, Prox
     message = "`{Self}` is not a distributed actor",
     label = "needs an actor, or `dyn` and a protocol",
     note = "to take any actor that implements a protocol, write `ActorRef<dyn Protocol>` in place of a type parameter; \
-            callers convert their references with `.into()`, and no further bound helps",
+            callers convert their references with `.into()`",
+    note = "or write `#[distributed_actor(reference = ProtocolRef)]` on the protocol, and take an `impl ProtocolRef`",
     note = "if `{Self}` is a type of yours, put `#[distributed_actor]` on its impl"
 )]
 pub trait BareActor: Send + Sized + 'static {

@@ -6,6 +6,7 @@ pub(crate) mod answer;
 pub(crate) mod any_result;
 pub(crate) mod assertions;
 pub(crate) mod bare;
+pub(crate) mod bounds;
 pub(crate) mod chain;
 pub(crate) mod constructor;
 pub(crate) mod encoding;

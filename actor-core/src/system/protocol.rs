@@ -49,6 +49,8 @@ pub trait SupertraitOf<P: ?Sized + Callable>:
     note = "without the attribute, the impl can only be called directly, not through a reference",
     note = "to take any actor that implements a protocol, write `ActorRef<dyn Protocol>` in place of a type parameter; \
             callers convert their references with `.into()`",
+    note = "to call the protocol's methods on any reference, write `#[distributed_actor(reference = ProtocolRef)]` on the \
+            trait, and take an `impl ProtocolRef`",
     note = "to convert a reference in generic code, add the bound `ActorRef<{Self}>: Into<ActorRef<{P}>>`"
 )]
 #[doc(hidden)]

@@ -1,11 +1,13 @@
 //! Checks the generic parameters of a method, and their lists.
 
+use std::collections::BTreeSet;
+
 use syn::{GenericParam, Generics, Ident, Signature, Type, WherePredicate};
 
 use crate::{
     diagnostics::Errors,
     method_generics::{TypeList, name_in_id, without_lifetimes},
-    model::MethodOptions,
+    model::{Method, MethodOptions},
     tokens::{mentions, parameter_names, peeled},
 };
 
@@ -71,6 +73,29 @@ pub(crate) fn lists(signature: &Signature, options: &MethodOptions, outer: &Gene
             errors.at(name, format!("`{name}` has two lists: put all types into one"));
         }
         listed_types(list, &generic, errors);
+    }
+}
+
+/// Checks that the lists with one name have the same types, and gives them one order. A list that differs loses its name.
+pub(crate) fn shared_names<'a>(methods: impl Iterator<Item = &'a mut Method>, errors: &mut Errors) {
+    let ids = |list: &TypeList| list.types.iter().map(name_in_id).collect::<BTreeSet<_>>();
+    let mut firsts: Vec<&TypeList> = Vec::new();
+    for list in methods.flat_map(|method| &mut method.options.lists) {
+        let Some(name) = list.name() else { continue };
+        match firsts.iter().find(|first| first.name() == Some(name)) {
+            None => firsts.push(list),
+            Some(first) if ids(first) == ids(list) => {
+                let order: Vec<_> = first.types.iter().map(name_in_id).collect();
+                list.types.sort_by_key(|ty| order.iter().position(|id| *id == name_in_id(ty)));
+            }
+            Some(_) => {
+                errors.at(
+                    name,
+                    format!("`{name}` already names another list: list the same types, or choose another name"),
+                );
+                list.name = None;
+            }
+        }
     }
 }
 

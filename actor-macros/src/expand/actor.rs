@@ -6,7 +6,7 @@ use syn::WherePredicate;
 
 use super::{
     common::{Common, allow},
-    constructor, generic, message, method, on_reply, own_impl, proxy, table,
+    constructor, generic, message, method, named_list, on_reply, own_impl, proxy, table,
 };
 use crate::model::Actor;
 
@@ -17,6 +17,7 @@ pub(crate) fn expand(actor: &Actor) -> (Option<WherePredicate>, TokenStream) {
     let condition = actor.condition.as_ref();
     let proxy_type = proxy::declaration(&common);
     let codec = generic::codec_trait(&common);
+    let lists = named_list::traits(&common);
     let proxy = proxy::implementation(&common);
     let methods = actor.methods.iter().enumerate().map(|(index, method)| method::expand(&common, index, method));
     let table = table::expand(&common);
@@ -31,6 +32,8 @@ pub(crate) fn expand(actor: &Actor) -> (Option<WherePredicate>, TokenStream) {
         #proxy_type
 
         #codec
+
+        #lists
 
         #condition
         #allow

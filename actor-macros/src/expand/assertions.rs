@@ -9,7 +9,7 @@ use quote::{quote, quote_spanned};
 
 use super::{
     common::{Common, MethodNames},
-    reply::{self, ReturnKind},
+    reply,
 };
 use crate::{
     editor,
@@ -22,12 +22,7 @@ use crate::{
 pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let condition = &method.condition;
     let MethodNames { is_result, checked, form, .. } = MethodNames::of(method);
-    let declared = reply::declared(common, method);
-    let returns_result = match reply::kind(common, method) {
-        ReturnKind::Probed => reply::probe(common, &declared),
-        ReturnKind::Value => quote!(false),
-        ReturnKind::Result(_) => quote!(true),
-    };
+    let returns_result = reply::is_result(common, method);
     let sent_types = if method.options.spawn {
         sent_types_of_constructor(common, method)
     } else {

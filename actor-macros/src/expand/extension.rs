@@ -11,7 +11,7 @@ use quote::{quote, quote_spanned};
 use super::{
     chain,
     common::{Common, allow},
-    constructor, editor_chain, info, method,
+    constructor, editor_chain, info, method, named_list,
     numbers::{self, ImplSeries},
     proxy, table,
 };
@@ -25,7 +25,12 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
     let place = if editor::is_active() { editor_chain::extension(actor, &view) } else { place(&common, &view) };
     let methods = actor.methods.iter().enumerate().map(|(index, method)| method::expand(&common, index, method));
     let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
+    // The alias by which the other code names the system is not in scope beside the impl.
+    let Common { support, ty, .. } = &common;
+    let lists = named_list::traits(&Common { system: quote!(<#ty as #support::Callable>::System), ..common.clone() });
     quote! {
+        #lists
+
         #condition
         #allow
         const _: () = {

@@ -7,14 +7,20 @@
 use std::borrow::Cow;
 
 use proc_macro2::TokenStream;
-use quote::{format_ident, quote};
+use quote::{ToTokens, format_ident, quote};
 use syn::{Generics, Ident, WherePredicate, parse_quote};
 
 use super::{
     common::{Common, MethodNames, without_self},
-    reply,
+    named_list,
+    reply::{self, ReturnKind},
 };
-use crate::{editor, method_generics::TypeList, model::Method, tokens};
+use crate::{
+    editor,
+    method_generics::{ListName, TypeList},
+    model::Method,
+    tokens,
+};
 
 /// Returns the [`Common`] for the code of one method, in which its own parameters count as generic.
 pub(crate) fn within<'c, 'a>(common: &'c Common<'a>, method: &Method) -> Cow<'c, Common<'a>> {
@@ -72,7 +78,7 @@ pub(crate) fn bounded(common: &Common<'_>, outer: &Generics, method: &Method) ->
     let predicates = &mut generics.make_where_clause().predicates;
     for list in &method.options.lists {
         let parameter = &list.parameter;
-        let name = list_trait(method, list);
+        let name = list.name().cloned().unwrap_or_else(|| unnamed_trait(method, list));
         predicates.push(parse_quote!(#parameter: #name));
     }
     for ty in carried_types(common, method) {
@@ -81,6 +87,9 @@ pub(crate) fn bounded(common: &Common<'_>, outer: &Generics, method: &Method) ->
             predicates.push(parse_quote!(#support::RequirementIn<#system>: #support::Codec<#ty>));
         }
     }
+    // A generic caller has these bounds for its own `T`. rustc would infer that `T` from them, even for a call with another type.
+    let needed = predicates.iter().filter(|predicate| !named_list::implies(common, method, predicate));
+    *predicates = needed.cloned().collect();
     generics
 }
 
@@ -103,25 +112,46 @@ pub(crate) fn of_proxy(common: &Common<'_>, outer: &Generics, method: &Method) -
 }
 
 /// Returns the types of the arguments and results that depend on generic parameters. `assertions.rs` checks the others.
-fn carried_types(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
+pub(crate) fn carried_types(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     let support = &common.support;
     let mut types: Vec<_> = method.parameters().map(|parameter| common.spelled_out(&parameter.ty)).collect();
-    let declared = reply::declared(common, method);
-    let MethodNames { is_result, form, .. } = MethodNames::of(method);
-    let is_result = editor::const_argument(&is_result);
-    let form = editor::const_argument(&form);
-    let reply = quote!(#support::ReplyOf<#declared, #is_result, #form>);
+    let (value, error) = value_and_error(common, method);
     if method.options.spawn {
         let system = &common.system;
         types.push(quote!(<#system as #support::ActorSystem>::ActorId));
     } else {
-        types.push(quote!(<#reply as #support::Carried>::Value));
+        types.push(value);
     }
-    if matches!(reply::kind(common, method), reply::ReturnKind::Result(_)) || !method.options.spawn {
-        types.push(quote!(<#reply as #support::Carried>::Error));
+    if matches!(reply::kind(common, method), ReturnKind::Result(_)) || !method.options.spawn {
+        types.push(error);
     }
     types.retain(|ty| !common.is_concrete(ty));
     types
+}
+
+/// Returns the types in which a method's value and its error travel.
+fn value_and_error(common: &Common<'_>, method: &Method) -> (TokenStream, TokenStream) {
+    let support = &common.support;
+    let declared = reply::declared(common, method);
+    let carried = |is_result: TokenStream, form: TokenStream| {
+        let reply = quote!(<#support::ReplyOf<#declared, #is_result, #form> as #support::Carried>);
+        (quote!(#reply::Value), quote!(#reply::Error))
+    };
+    if !method.has_named_list() {
+        let MethodNames { is_result, form, .. } = MethodNames::of(method);
+        return carried(editor::const_argument(&is_result), editor::const_argument(&form));
+    }
+    // A named trait cannot see those constants. It also needs each type with no more parameters than that depends on.
+    let form = reply::form(common, method);
+    let (value, error) = carried(reply::is_result(common, method), quote!({ #form }));
+    match reply::kind(common, method) {
+        ReturnKind::Value => (declared.clone(), declared),
+        ReturnKind::Result(Some((value, _))) if reply::may_convert(common, method) => {
+            (common.spelled_out(value), error)
+        }
+        ReturnKind::Result(Some((value, error))) => (common.spelled_out(value), common.spelled_out(error)),
+        ReturnKind::Result(None) | ReturnKind::Probed => (value, error),
+    }
 }
 
 /// Returns the `impl Method` behind which a proxy hides the marker of a generic method.
@@ -144,31 +174,62 @@ pub(crate) fn opaque_marker(common: &Common<'_>, method: &Method) -> Option<Toke
     Some(quote!(impl #support::Method<#ty, Args = #arguments, Reply = #reply> + use<#(#parameters,)* #of_view>))
 }
 
-/// Generates the trait of each list, and its impls.
+/// Generates the trait of each list without a name, and its impls. `named_list.rs` has the others.
 pub(crate) fn list_traits(common: &Common<'_>, method: &Method) -> TokenStream {
     let mut traits = TokenStream::new();
-    for list in &method.options.lists {
-        let name = list_trait(method, list);
-        let parameter = &list.parameter;
-        let listed: Vec<_> = list.types.iter().map(tokens::text).collect();
-        // The message is a format string.
-        let listed = listed.join(", ").replace('{', "{{").replace('}', "}}");
-        let message = format!("`{{Self}}` is not in the list of `{}`: `for {parameter} in [{listed}]`", method.name());
-        let types = list.types.iter().map(|ty| common.spelled_out(ty));
-        let indexes = 0..list.types.len();
+    for list in method.options.lists.iter().filter(|list| list.name.is_none()) {
+        let name = unnamed_trait(method, list);
+        let diagnostic = diagnostic(method, list);
+        let impls = index_impls(common, method, list);
         traits.extend(quote! {
             #[doc(hidden)]
-            #[diagnostic::on_unimplemented(message = #message, label = "use a listed type, or add this one to the list")]
+            #diagnostic
             pub trait #name {
                 const __INDEX: ::core::primitive::usize;
             }
-            #(#[automatically_derived] impl #name for #types { const __INDEX: ::core::primitive::usize = #indexes; })*
+            #(#impls)*
         });
     }
     traits
 }
 
-fn list_trait(method: &Method, list: &TypeList) -> Ident {
+/// Generates the attribute with the error for a type that is not in the list.
+pub(crate) fn diagnostic(method: &Method, list: &TypeList) -> TokenStream {
+    let parameter = &list.parameter;
+    let listed: Vec<_> = list.types.iter().map(tokens::text).collect();
+    // The texts are format strings.
+    let listed = listed.join(", ").replace('{', "{{").replace('}', "}}");
+    let option = format!("for {parameter} in [{listed}]");
+    let message = format!("`{{Self}}` is not in the list of `{}`: `{option}`", method.name());
+    let note = match &list.name {
+        Some(ListName::Chosen(name)) => format!("a type parameter needs the bound `{name}`"),
+        _ => format!(
+            "to pass on a type parameter, name the list, as in `{option} as Value`, and give it the bound `Value`"
+        ),
+    };
+    quote! {
+        #[diagnostic::on_unimplemented(message = #message, label = "use a listed type, or add this one to the list", note = #note)]
+    }
+}
+
+/// Generates the impls that give each type of a list its index.
+pub(crate) fn index_impls(common: &Common<'_>, method: &Method, list: &TypeList) -> Vec<TokenStream> {
+    let name = index_trait(method, list);
+    let each = |(index, ty)| {
+        let ty = common.spelled_out(ty);
+        quote!(#[automatically_derived] impl #name for #ty { const __INDEX: ::core::primitive::usize = #index; })
+    };
+    list.types.iter().enumerate().map(each).collect()
+}
+
+fn index_trait(method: &Method, list: &TypeList) -> TokenStream {
+    match list.name() {
+        Some(name) => named_list::index_trait(name),
+        None => unnamed_trait(method, list).into_token_stream(),
+    }
+}
+
+fn unnamed_trait(method: &Method, list: &TypeList) -> Ident {
     let parameter = tokens::plain_name(&list.parameter);
     tokens::ident(&format!("__Listed{parameter}_{}", method.name()), list.parameter.span())
 }
@@ -179,12 +240,18 @@ pub(crate) fn info(method: &Method) -> TokenStream {
     if !method.has_lists() {
         return quote!(#(&#infos)*);
     }
+    let index = index(method);
+    quote!([#(&#infos),*][#index])
+}
+
+/// Generates the position of that instance among those of the method.
+pub(crate) fn index(method: &Method) -> TokenStream {
     let mut index = quote!(0);
     for list in &method.options.lists {
         let parameter = &list.parameter;
-        let name = list_trait(method, list);
+        let name = index_trait(method, list);
         let length = list.types.len();
         index = quote!((#index) * #length + <#parameter as #name>::__INDEX);
     }
-    quote!([#(&#infos),*][#index])
+    index
 }

@@ -9,7 +9,7 @@ use quote::{ToTokens, quote};
 use super::{
     assertions, borrowing,
     common::{Common, MethodNames, declare_marker, future},
-    generic_method, info, instance, message, reply,
+    generic_method, info, instance, message, reply, twins,
 };
 use crate::model::{Argument, Method, SelfParameter};
 
@@ -38,7 +38,7 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
     let info = generic_method::info(method);
     let marker = common.marker(method);
     let mut bounded = generic_method::bounded(common, &common.with_state(bounded), method);
-    if common.is_object && method.is_generic() {
+    if common.is_object && method.is_generic() && !method.has_named_list() {
         let twin = common.twin_trait(method);
         bounded.make_where_clause().predicates.push(syn::parse_quote!(#ty: #twin));
     }
@@ -353,6 +353,9 @@ pub(crate) fn lent(common: &Common<'_>, method: &Method) -> TokenStream {
 pub(crate) fn call(common: &Common<'_>, method: &Method) -> TokenStream {
     let ty = &common.ty;
     let ident = &method.ident;
+    if common.is_object && method.has_named_list() {
+        return twins::call_of_instance(common, method);
+    }
     if common.is_object {
         let name = MethodNames::of(method).marker;
         let arguments = (0..method.parameters().count()).map(argument);

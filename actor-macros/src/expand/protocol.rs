@@ -18,7 +18,7 @@ use syn::{
 use super::{
     answer, chain,
     common::{Common, allow, unbounded},
-    generic, generic_method, instance, method, proxy, table, twins,
+    generic, generic_method, instance, method, named_list, proxy, reference, table, twins,
 };
 use crate::{fragments, model::Actor, tokens};
 
@@ -55,6 +55,9 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let on_actors = protocol.methods.iter().map(|method| method::implementation(&implementor, method));
     let object_traits = twins::traits(&common);
     let codec = generic::codec_trait(&common);
+    let lists = named_list::traits(&common);
+    let reference_trait = reference::declaration(&common, &item.vis);
+    let reference_impls = [&implementor, &any_object].map(reference::implementation);
     let object_impl = twins::impls(&implementor);
     let ident = common.protocol();
     let actor = &implementor.ty;
@@ -78,6 +81,10 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
 
         #object_traits
 
+        #lists
+
+        #reference_trait
+
         #condition
         #allow
         const _: () = {
@@ -93,6 +100,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
             #object_impl
             #upcast
             #answers
+            #(#reference_impls)*
 
             #[automatically_derived]
             impl #unbounded #support::IsProtocol for dyn #ident {}

@@ -5,7 +5,7 @@
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
-use syn::{GenericArgument, Generics, PathArguments, Type, TypeParamBound, WherePredicate, parse_quote};
+use syn::{GenericArgument, Generics, Ident, PathArguments, Type, TypeParamBound, WherePredicate, parse_quote};
 
 use super::common::{Common, MethodNames};
 use crate::{editor, model::Method, tokens};
@@ -41,12 +41,26 @@ pub(crate) fn declared(common: &Common<'_>, method: &Method) -> TokenStream {
     method.result.as_ref().map_or_else(|| quote!(()), |ty| common.spelled_out(ty))
 }
 
+/// Generates the constant expression that is `true` if the method returns a `Result`.
+pub(crate) fn is_result(common: &Common<'_>, method: &Method) -> TokenStream {
+    match kind(common, method) {
+        ReturnKind::Probed => probe(common, declared(common, method)),
+        ReturnKind::Value => quote!(false),
+        ReturnKind::Result(_) => quote!(true),
+    }
+}
+
 /// Returns the type that implements `Reply`.
 pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
-    let support = &common.support;
     let MethodNames { is_result, form, .. } = MethodNames::of(method);
-    let is_result = editor::const_argument(&is_result);
-    let form = editor::const_argument(&form);
+    reply_with(common, method, &is_result, &form)
+}
+
+/// Returns that type, given the constants with the values of [`is_result`] and [`form`].
+pub(crate) fn reply_with(common: &Common<'_>, method: &Method, is_result: &Ident, form: &Ident) -> TokenStream {
+    let support = &common.support;
+    let is_result = editor::const_argument(is_result);
+    let form = editor::const_argument(form);
     let declared = declared(common, method);
     if method.options.local {
         return quote!(#support::LocalReply<#declared, #is_result>);

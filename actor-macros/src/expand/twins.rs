@@ -84,10 +84,7 @@ fn object_signature(common: &Common<'_>, method: &Method) -> TokenStream {
         let ty = &parameter.ty;
         quote!(#name: #ty)
     });
-    let mut result = reply::declared(common, method);
-    if method.delegates {
-        result = quote!(#support::Delegated<#result>);
-    }
+    let mut result = output(common, method);
     if method.asynchronous.is_some() {
         result = quote!(#support::BoxFuture<'__call, #result>);
     }
@@ -99,6 +96,33 @@ fn object_signature(common: &Common<'_>, method: &Method) -> TokenStream {
             #(, #arguments)*
         ) -> #result
     }
+}
+
+/// Returns what a twin returns, or what its future does.
+fn output(common: &Common<'_>, method: &Method) -> TokenStream {
+    let support = &common.support;
+    let declared = reply::declared(common, method);
+    if method.delegates { quote!(#support::Delegated<#declared>) } else { declared }
+}
+
+/// Generates the call of a generic method's twin on a trait object, for a caller that knows only that its types are listed.
+///
+/// The trait object has a twin for each instance, but no bound can say "for each listed type". So the index selects one.
+pub(crate) fn call_of_instance(object: &Common<'_>, method: &Method) -> TokenStream {
+    let Common { support, ty, .. } = object;
+    let name = MethodNames::of(method).marker;
+    let index = generic_method::index(method);
+    let output = output(object, method);
+    let wait = method::wait(method);
+    let branches = method.instances().into_iter().map(|instance| {
+        let number = instance.index;
+        let twin = instance.apply(object.twin_trait(method));
+        let arguments = (0..method.parameters().count()).map(method::argument);
+        let call = quote!(<#ty as #twin>::#name(__actor, __context #(, #support::same_type(#arguments))*));
+        quote!(if const { #index == #number } { #support::same_type::<_, #output>(#call #wait) })
+    });
+    let call = quote!(#(#branches else)* { ::core::unreachable!() });
+    if method.asynchronous.is_some() { quote!(async move { #call }) } else { call }
 }
 
 /// Generates the twin of a method in the hidden supertrait, which lends the arguments and calls the method.

@@ -305,13 +305,14 @@ fn names_are_given_once() {
 
 #[test]
 fn options_are_known_given_once_and_of_their_kind() {
-    let known = "`#[distributed_actor]` takes `system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable`, `extend` and `crate = path`";
+    let known = "`#[distributed_actor]` takes `system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable`, `extend`, `reference = Name` and `crate = path`";
     let item = "impl Greeter {}";
     for (options, said) in [
         ("retain", format!("unknown option `retain`: {known}")),
         ("sytem = Node<A, B>, name = \"a\"", format!("unknown option `sytem`: {known}")),
         ("system", "`system` takes a type: `system = MySystem`".into()),
         ("crate = 1", "`crate` takes a path: `crate = ::distributed_actor`".into()),
+        ("reference = Ref<T>", "`reference` takes the name of a new trait: `reference = WorkerRef`".into()),
         ("name = hello", "`name` takes a string: `name = \"..\"`".into()),
         ("name = \"\"", "a name cannot be empty".into()),
         ("reentrant = true", "`reentrant` takes no value: write `reentrant` alone".into()),

@@ -2,6 +2,7 @@
 
 mod constructors;
 mod listed;
+mod named;
 mod protocols;
 mod unlisted;
 
