@@ -1,7 +1,7 @@
 //! The calls that the editor is asked about. The comment after each is the type that it has to show.
 
 use distributed_actor::{ActorRef, Node};
-use library::{Greeter, Sink};
+use library::{Greeter, Sink, Stored, Worker, WorkerRef};
 
 use crate::{generic, others, shop};
 
@@ -29,6 +29,15 @@ pub async fn protocol(actor: ActorRef<dyn Greeter>) {
 
 pub async fn generic_protocol(actor: ActorRef<dyn Sink<u8>>) {
     let _reply = actor.put(1u8).await; // Result<bool, CallError>
+}
+
+pub async fn any_reference(actor: impl WorkerRef) {
+    let _reply = actor.work(1).await; // Result<u16, CallError<String>>
+    let _reply = actor.store(true).await; // Result<Option<bool>, CallError>
+}
+
+pub async fn named_list<T: Stored>(actor: ActorRef<dyn Worker>, value: T) {
+    let _reply = actor.store(value).await; // Result<Option<T>, CallError>
 }
 
 pub async fn protocols_alone(actor: ActorRef<others::Bare>) {

@@ -17,6 +17,14 @@ pub trait Sink<E> {
     fn put(&mut self, event: E) -> bool;
 }
 
+#[distributed_actor(reference = WorkerRef)]
+pub trait Worker {
+    async fn work(&mut self, job: u8) -> Result<u16, String>;
+
+    #[distributed(for T in [u8, bool] as Stored)]
+    fn store<T>(&mut self, value: T) -> Option<T>;
+}
+
 pub struct Shop;
 
 #[distributed_actor]
