@@ -63,8 +63,8 @@ impl Person {
     }
 
     #[distributed]
-    fn refuse(&self, team: Team) -> Result<(), Team> {
-        Err(team)
+    fn refuse(&self, team: Team) -> Result<(), Box<Team>> {
+        Err(Box::new(team))
     }
 
     #[distributed]
@@ -119,7 +119,7 @@ async fn a_reference_travels_in_each_kind_of_field() {
     let (system, _local, host) = start();
     assert_eq!(host.names(team(&system)).await.unwrap(), "a b c d e f");
     let team = team(&system);
-    assert_eq!(host.refuse(team.clone()).await, Err(CallError::Actor(team)));
+    assert_eq!(host.refuse(team.clone()).await, Err(CallError::Actor(Box::new(team))));
     assert_eq!(system.loans(), 0);
 }
 
