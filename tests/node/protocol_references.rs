@@ -210,7 +210,7 @@ trait Tools {
         parts.concat() + &last.into()
     }
 
-    fn check<'a>(&self, text: &'a str, (low, high): (u8, u8)) -> Fallible {
+    fn check(&self, text: &str, (low, high): (u8, u8)) -> Fallible {
         text.parse().ok().filter(|number| (low..high).contains(number)).ok_or_else(|| text.to_owned())
     }
 
