@@ -204,7 +204,7 @@ pub(crate) fn diagnostic(method: &Method, list: &TypeList) -> TokenStream {
     let note = match &list.name {
         Some(ListName::Chosen(name)) => format!("a type parameter needs the bound `{name}`"),
         _ => format!(
-            "to pass on a type parameter, name the list, as in `{option} as Value`, and give it the bound `Value`"
+            "to pass on a type parameter, name the list, as in `{option} as Value`, and add the bound `Value` in place of the hidden trait"
         ),
     };
     quote! {

@@ -20,7 +20,7 @@ pub enum Protobuf {}
     message = "`{Self}` cannot travel under the requirement `Protobuf`",
     label = "is not a message of the crate `prost`",
     note = "derive `prost::Message` for a type of your own, and put a list or an option into such a message",
-    note = "in place of an `ActorRef<A>`, write `ProtoRef<A>`"
+    note = "in place of an `ActorRef<A>`, write `distributed_actor::system::ProtoRef<A>`"
 )]
 pub trait ProstMessage: Message + Default {}
 
