@@ -12,6 +12,8 @@ fn plant_in_request(request: Request, _: &RemoteCall) -> Request {
     request
 }
 
+fn plant_in_hold(_: &Station, _: &ActorId) {}
+
 fn plant_in_cancel(_: &mut Option<CancelToken>) {}
 
 fn plant_in_result<T>(_: &T) {}
