@@ -211,12 +211,18 @@ impl<S: ActorSystem> CellState<S> {
         }
     }
 
-    /// Removes the job's call from the actor's context.
+    /// Removes the job's call from the actor's context, or drops a clone within that call.
     #[inline(always)]
     pub(super) fn leave(&mut self, job: &RunningJob) {
         if job.frame.scope().is_some() {
-            self.actor.set_scope(None);
+            if job.frame.is_on_clone { self.drop_clone(job) } else { self.actor.set_scope(None) }
         }
+    }
+
+    /// Drops the user's value as a part of its call, so that the messages of its `Drop` have the call's trace and metadata.
+    #[cold]
+    fn drop_clone(&mut self, job: &RunningJob) {
+        drop(job.frame.catch(None, || self.actor.clear()));
     }
 }
 
@@ -250,7 +256,8 @@ impl<S: ActorSystem> Drop for Alone<S> {
         }
         let returning = Returning::expect();
         self.0.abandon();
-        if let Some(state) = returning.take() {
+        if let Some(mut state) = returning.take() {
+            state.leave(&self.0.job);
             self.0.cell.discard(state);
         }
     }

@@ -1,6 +1,7 @@
 //! Servers that are cloned for each call.
 
 mod calls;
+mod dropping;
 mod ends;
 mod model;
 mod never_blocks;
