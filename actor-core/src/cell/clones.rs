@@ -11,7 +11,7 @@ use std::{
     task::Waker,
 };
 
-use actor_wire::{lock, now, store_waker};
+use actor_wire::{Instant, lock, now, store_waker};
 
 use super::mailbox::{LongRun, blocked_time};
 use crate::{
@@ -66,6 +66,14 @@ struct ListedCall {
     task: Option<Waker>,
     /// `true` if a wake has found no `task`.
     has_missed_wake: bool,
+}
+
+impl ListedCall {
+    /// Returns when the call was handed out, if that is so long ago that the coarse clock can tell.
+    fn blocks_since(&self) -> Option<Instant> {
+        let time = blocked_time(self.began)?;
+        now().checked_sub(time)
+    }
 }
 
 /// What the front has to know of a call.
@@ -191,7 +199,7 @@ impl Clones {
     pub(super) fn runs(&self) -> Vec<LongRun> {
         let mut runs = Vec::new();
         for call in lock(&self.state).running.values() {
-            let since = call.run.since.or_else(|| now().checked_sub(blocked_time(call.began)?));
+            let since = call.run.since.or_else(|| call.blocks_since());
             runs.push(LongRun { since, ..call.run.clone() });
         }
         runs
@@ -264,7 +272,9 @@ impl CloneTurn {
         let mut state = lock(&self.clones.state);
         let mut has_missed_wake = false;
         if let Some(call) = state.running.get_mut(&self.number) {
-            call.run.since.get_or_insert_with(now);
+            if call.run.since.is_none() {
+                call.run.since = call.blocks_since().or_else(|| Some(now()));
+            }
             store_waker(&mut call.task, task);
             has_missed_wake = mem::take(&mut call.has_missed_wake);
         }
