@@ -30,9 +30,9 @@ use crate::{
     },
     scheduler::{
         budget::return_without_budget,
-        estimate::Estimate,
+        estimate::{Estimate, RunMode},
         inline::begin_to_run,
-        next_task::{HeldWakes, run_long},
+        next_task::{HeldWakes, begin_long_method, run_long},
     },
 };
 
@@ -123,7 +123,10 @@ impl<S: ActorSystem> ClonedCall<S> {
         let server = &self.server;
         let method = queued.head.method;
         let estimate = method.map_or(Estimate::UNKNOWN, |method| server.estimate(method));
-        let _method = if server.never_blocks() { None } else { server.prepare_thread(method, estimate) };
+        let never_blocks = server.never_blocks();
+        let _method = if never_blocks { None } else { server.prepare_thread(method, estimate) };
+        // A long method may wait in `block_in_place` for an actor that it has woken, so that wake must not be held back.
+        let _long = if never_blocks && estimate.mode == RunMode::Schedule { Some(begin_long_method()) } else { None };
         if queued.head.kind == MethodKind::Shared {
             queued = Sharing::around(server, queued);
         }

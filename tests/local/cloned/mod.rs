@@ -1,5 +1,6 @@
 //! Servers that are cloned for each call.
 
+mod blocking;
 mod calls;
 mod dropping;
 mod ends;
