@@ -18,7 +18,7 @@ use tokio::sync::{Notify, futures::OwnedNotified};
 
 use crate::tidy_list::push_and_tidy;
 
-/// The waits of one actor or supervisor. All workers of a pool or a cloned server share them.
+/// The waits of one actor or supervisor. All workers of a pool share them.
 #[doc(hidden)]
 #[derive(Default)]
 pub struct Waits {

@@ -6,9 +6,8 @@
 //! `CellState::end` drops the state, and returns these as its `Remains`.
 //!
 //! An actor without references leaves its node's table at once. Until its stop hook and its `Drop` have run, it holds
-//! an `Ending`, for which a shutdown and `all_actors_ended` wait. They also wait for the node's ready work, so a plain
-//! state that a round drops needs no `Ending`. Other actor systems know only ids. There, an actor keeps its id
-//! until it has ended.
+//! an `Ending`, for which a shutdown and `all_actors_ended` wait. Other actor systems know only ids. There, an actor
+//! keeps its id until it has ended.
 
 use std::{any::Any, mem, sync::Arc};
 
