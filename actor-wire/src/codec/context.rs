@@ -23,8 +23,6 @@ pub struct DecodeContext {
     is_named: bool,
     /// Set if the input is a gateway's JSON.
     json: Option<&'static JsonForms>,
-    /// See [`of_scope`](Self::of_scope). Only the copy in a scope has it.
-    of_scope: Option<Arc<dyn Any + Send + Sync>>,
 }
 
 /// The forms of JSON that only a gateway knows.
@@ -36,8 +34,15 @@ pub struct JsonForms {
     pub text: fn(pieces: &[u8]) -> Result<String, String>,
 }
 
+/// The innermost scope of a thread.
+struct Current {
+    context: DecodeContext,
+    /// See [`DecodeContext::of_scope`].
+    shared: Option<Arc<dyn Any + Send + Sync>>,
+}
+
 thread_local! {
-    static CURRENT: RefCell<Option<DecodeContext>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<Current>> = const { RefCell::new(None) };
 }
 
 impl DecodeContext {
@@ -47,25 +52,19 @@ impl DecodeContext {
     }
 
     pub(super) fn of(system: Arc<dyn Any + Send + Sync>) -> Self {
-        Self {
-            system,
-            limits: DecodeLimits::default(),
-            memory: None,
-            written: None,
-            is_named: false,
-            json: None,
-            of_scope: None,
-        }
+        Self { system, limits: DecodeLimits::default(), memory: None, written: None, is_named: false, json: None }
     }
 
     /// Opens a [`scope`](Self::scope) for the parts of a value that is written with names.
     pub(super) fn enter_named(&self) -> Scope {
-        Scope(CURRENT.with_borrow_mut(|current| current.replace(Self { is_named: true, ..self.clone() })))
+        Scope(CURRENT.with_borrow_mut(|current| {
+            current.replace(Current { context: Self { is_named: true, ..self.clone() }, shared: None })
+        }))
     }
 
     /// Returns `true` if the innermost scope is that of a value with names.
     pub(super) fn is_in_named_value() -> bool {
-        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|context| context.is_named))
+        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|current| current.context.is_named))
     }
 
     /// Makes [`Postcard`](crate::Postcard) read a gateway's JSON, and describe the human-readable forms of types.
@@ -86,7 +85,7 @@ impl DecodeContext {
     #[doc(hidden)]
     #[must_use]
     pub fn is_in_json() -> bool {
-        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|context| context.json().is_some()))
+        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|current| current.context.json().is_some()))
     }
 
     /// Sets the limits for decoded values.
@@ -140,13 +139,13 @@ impl DecodeContext {
 
     /// Opens a [`scope`](Self::scope) that lasts until the result is dropped.
     pub(super) fn enter(&self) -> Scope {
-        Scope(CURRENT.with_borrow_mut(|current| current.replace(self.clone())))
+        Scope(CURRENT.with_borrow_mut(|current| current.replace(Current { context: self.clone(), shared: None })))
     }
 
     /// Returns the context of the innermost [`scope`](Self::scope), for a `Deserialize` impl that decodes nested bytes.
     #[must_use]
     pub fn current() -> Option<Self> {
-        CURRENT.with_borrow(Clone::clone).map(|context| Self { json: None, of_scope: None, ..context })
+        CURRENT.with_borrow(|current| Some(current.as_ref()?.context.clone().with_json(None)))
     }
 
     /// Returns a value that is dropped with the innermost scope, and that all callers in that scope share. A scope has only one.
@@ -154,7 +153,7 @@ impl DecodeContext {
     #[must_use]
     pub fn of_scope<T: Default + Any + Send + Sync>() -> Option<Arc<T>> {
         CURRENT.with_borrow_mut(|current| {
-            let value = current.as_mut()?.of_scope.get_or_insert_with(|| Arc::new(T::default()));
+            let value = current.as_mut()?.shared.get_or_insert_with(|| Arc::new(T::default()));
             value.clone().downcast().ok()
         })
     }
@@ -162,7 +161,7 @@ impl DecodeContext {
     /// Lowers the heap that later decoders of nested bytes in the innermost scope may take.
     pub(super) fn reduce_heap_base(bytes: usize) {
         CURRENT.with_borrow_mut(|current| {
-            if let Some(Self { limits, .. }) = current {
+            if let Some(Current { context: Self { limits, .. }, .. }) = current {
                 limits.heap_base_bytes = limits.heap_base_bytes.saturating_sub(bytes);
             }
         });
@@ -171,7 +170,7 @@ impl DecodeContext {
     /// Returns the system of the innermost scope.
     #[doc(hidden)]
     pub fn current_system<S: Clone + 'static>() -> Result<S, &'static str> {
-        CURRENT.with(|current| match &*current.borrow() {
+        CURRENT.with(|current| match current.borrow().as_ref().map(|current| &current.context) {
             None => Err("a reference can only be decoded by an actor system; open a `DecodeContext::scope`"),
             // A client could otherwise reach actors that the gateway does not expose.
             Some(Self { json: Some(_), is_named: true, .. }) => Err("only nodes can pass a reference to an actor"),
@@ -185,7 +184,7 @@ impl DecodeContext {
 }
 
 /// Restores the outer context when it is dropped, also after a panic.
-pub(super) struct Scope(Option<DecodeContext>);
+pub(super) struct Scope(Option<Current>);
 
 impl Drop for Scope {
     fn drop(&mut self) {
