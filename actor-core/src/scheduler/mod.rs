@@ -10,7 +10,8 @@
 //! # Where work runs
 //! - `estimate` measures the run times of methods, to know which ones are short. Actors share that (11.5 in `savina-fibonacci`).
 //! - `inline` lets a short method run on its caller's task, which saves a message and a task switch.
-//! - `round` runs many ready actors on one task, the newest first (2.4 in `savina-fibonacci`).
+//! - `round` runs many ready actors on one task, the newest first (2.4 in `savina-fibonacci`). A long queue frees its round for
+//!   another thread (2.0 in `savina-creation`). A lone call gets a task instead (1.3 in `grid/main/1/1/backend`).
 //! - `pool` is the global run queue of a system, through which rounds share their work.
 //! - `dispatcher` runs a group of actors on one task or thread, so that they never run at the same time. The end of a
 //!   runtime waits for such threads.
@@ -28,7 +29,8 @@
 //!   (1.5 in `grid/ask/8/1/socket`).
 //! - `spare_thread` keeps one worker free for connections and timers, and adds threads for the work of pools. Quick work waits for a
 //!   worker instead (1.2 in `remote-grid/cloned/ask/1/64/get`), and replies wait for each other
-//!   (1.4 in `remote-grid-one-worker/cloned/ask/1/64/profiles:50`).
+//!   (1.4 in `remote-grid-one-worker/cloned/ask/1/64/profiles:50`). Added threads stay for more work
+//!   (1.3 in `remote-grid-one-worker/cloned/ask/1/1/get`).
 //!
 //! # Time
 //! - `tick` is one timer for all calls that wait briefly, in place of a timer for each (1.2 in `grid/ask/64/8/backend`).
@@ -49,6 +51,8 @@
 //! - `cell/caller_polled.rs` leaves a waiting method on its caller's task (2.6 in `grid/ask/1/1/backend`).
 //! - `Mailbox::take_in_turn` spins while another caller has the state (5.5 in `grid/ask/8/1/none`).
 //! - `cell/interleaving.rs` begins a reentrant actor's method on its caller's task (7.0 in `savina-big_calls`).
+//! - `Mailbox::has_backlog` lets a caller queue at once (1.2 in `grid/ask/64/1/socket`).
+//! - `ActorCell::work` has a short way for one message (1.1 in `savina-ring`).
 //! - `cell/task.rs` moves a method that has yielded into a round (1.7 in `savina-requests`).
 //! - `cell/mailbox/batch.rs` takes several messages under one lock (1.1 in `grid/tell/8/1/none`).
 //! - `cell/spare.rs` reuses the memory of actors (2.7 in `savina-creation`) and of futures (1.3 in `savina-ring_async`).
