@@ -51,19 +51,18 @@ pub struct MethodParts {
     pub position: usize,
 }
 
-impl MethodInfo {
-    /// The only method of the actors by which streams travel on other systems than a node. No list of methods has it.
-    #[doc(hidden)]
-    pub const OF_STREAMS: &'static Self = &Self::new(MethodParts {
-        name: "distributed_actor::StreamEnd::receive",
-        module: "distributed_actor",
-        actor: "StreamEnd",
-        method: "receive",
+impl MethodParts {
+    /// The description of a method of which nothing is known.
+    pub const BLANK: Self = Self {
+        name: "",
+        module: "",
+        actor: "",
+        method: "",
         parameters: &[],
         result: "()",
         error: None,
         docs: "",
-        signature: "fn receive(&self)",
+        signature: "",
         is_async: false,
         uses_context: false,
         completes: false,
@@ -72,6 +71,19 @@ impl MethodInfo {
         is_exclusive: false,
         of_protocol: false,
         position: 0,
+    };
+}
+
+impl MethodInfo {
+    /// The only method of the actors by which streams travel on other systems than a node. No list of methods has it.
+    #[doc(hidden)]
+    pub const OF_STREAMS: &'static Self = &Self::new(MethodParts {
+        name: "distributed_actor::StreamEnd::receive",
+        module: "distributed_actor",
+        actor: "StreamEnd",
+        method: "receive",
+        signature: "fn receive(&self)",
+        ..MethodParts::BLANK
     });
 
     #[doc(hidden)]

@@ -14,30 +14,9 @@ use crate::node::{
     },
 };
 
-/// The description of a method of which nothing is known.
-pub(super) const BLANK: MethodParts = MethodParts {
-    name: "",
-    module: "",
-    actor: "",
-    method: "",
-    parameters: &[],
-    result: "()",
-    error: None,
-    docs: "",
-    signature: "",
-    is_async: false,
-    uses_context: false,
-    completes: false,
-    is_urgent: false,
-    constructs: false,
-    is_exclusive: false,
-    of_protocol: false,
-    position: 0,
-};
-
 /// What the hooks see of a method and of a constructor that this program does not have.
-pub(crate) static UNKNOWN_METHOD: MethodInfo = MethodInfo::new(BLANK);
-static UNKNOWN_CONSTRUCTOR: MethodInfo = MethodInfo::new(MethodParts { constructs: true, ..BLANK });
+pub(crate) static UNKNOWN_METHOD: MethodInfo = MethodInfo::new(MethodParts::BLANK);
+static UNKNOWN_CONSTRUCTOR: MethodInfo = MethodInfo::new(MethodParts { constructs: true, ..MethodParts::BLANK });
 
 /// The hook. Its error is the reason for a refusal.
 pub(crate) type Admit = Box<dyn Fn(Admission<'_>) -> Result<Admitted, String> + Send + Sync>;

@@ -13,7 +13,7 @@ use actor_core::{
 use actor_wire::{Instant, compat::Refusal, now};
 
 use super::{
-    admission::{BLANK, listed_method},
+    admission::listed_method,
     operation::{NODE_INSTANCE, OPERATION_PREFIX},
 };
 use crate::{
@@ -29,7 +29,7 @@ const CALLER_TARGET: &str = "distributed_actor::caller";
 const SECRET_LENGTH_MIN: usize = 4;
 
 /// Stands for all methods that this program does not have, so that a peer cannot add counters. The name is OpenTelemetry's.
-static OTHER_METHOD: MethodInfo = MethodInfo::new(MethodParts { name: "_OTHER", ..BLANK });
+static OTHER_METHOD: MethodInfo = MethodInfo::new(MethodParts { name: "_OTHER", ..MethodParts::BLANK });
 
 /// What is needed to report the failure of a call that this node serves.
 pub(crate) struct CallRecord {

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    admission::{BLANK, admit_request},
+    admission::admit_request,
     arguments::NodeEncoder,
     pending::{PendingCast, PendingReply},
     reply::NodeReply,
@@ -48,7 +48,7 @@ impl Permission {
             module: "distributed_actor",
             actor: "Node",
             method: name.split_at(OPERATION_PREFIX.len()).1,
-            ..BLANK
+            ..MethodParts::BLANK
         });
         Self { info, is_public: false }
     }
