@@ -120,6 +120,7 @@ impl<S: ActorSystem> ActorCell<S> {
         self.line_at(self.owner()?.server_address()?, method)
     }
 
+    /// Returns where a task of the server at this address waits for a thread, unless that server never blocks.
     pub(super) fn line_at(&self, server: usize, method: Option<&MethodInfo>) -> Option<LineId> {
         if self.never_blocks() { None } else { Some(LineId { server, method: method.map(MethodInfo::hash) }) }
     }

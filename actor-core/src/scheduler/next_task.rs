@@ -311,11 +311,7 @@ pub(crate) fn begin_long_method() -> OnDrop<impl FnMut() + use<>> {
 /// that code runs.
 pub(crate) fn run_long<S: ActorSystem>(system: &S) -> impl Sized + use<S> {
     release_stranded(system);
-    let outer = MAY_BE_LONG.replace(true);
-    OnDrop(move || {
-        MAY_BE_LONG.set(outer);
-        note_possible_wake();
-    })
+    (begin_long_method(), OnDrop(note_possible_wake))
 }
 
 /// Lets another thread run the task that was just woken, if this one runs a method that may take long.
