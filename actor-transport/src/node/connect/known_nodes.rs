@@ -22,7 +22,8 @@ pub(super) const ADDRESSES_MAX: usize = 16;
 
 #[derive(Default)]
 pub(super) struct PeerTable {
-    pub(super) peers: BTreeMap<NodeId, KnownNode>,
+    /// Boxed, because the map makes room for eleven entries at once, and a client often knows a single node.
+    pub(super) peers: BTreeMap<NodeId, Box<KnownNode>>,
     pub(super) orders: SessionOrders,
     /// Number of peers known only by hearsay.
     pub(super) hearsay: usize,

@@ -387,13 +387,13 @@ impl Peers {
     /// Returns `true` if a node with this address is connected or being dialed, or is a member, which may be at any time.
     pub(crate) fn may_have_link_at(&self, address: &Address) -> bool {
         let is_there = |peer: &KnownNode| (peer.link.is_some() || peer.is_member) && peer.addresses.contains(address);
-        lock(&self.table).peers.values().any(is_there)
+        lock(&self.table).peers.values().any(|peer| is_there(peer))
     }
 
     /// Returns `true` if the node had a connection or was dialed in vain, and has no connection now.
     pub(crate) fn is_lost(&self, node: NodeId) -> bool {
         let has_history = |peer: &KnownNode| peer.sessions > 0 || peer.failures > 0 || peer.replaced_by.is_some();
-        let was_tried = lock(&self.table).peers.get(&node).is_some_and(has_history);
+        let was_tried = lock(&self.table).peers.get(&node).is_some_and(|peer| has_history(peer));
         was_tried && self.attached(node).is_none()
     }
 
@@ -468,7 +468,7 @@ impl Peers {
     /// Records whether the node is a member of the cluster.
     pub(crate) fn set_member(&self, node: NodeId, is_member: bool) {
         let mut table = lock(&self.table);
-        let peer = if is_member { Some(table.named(node)) } else { table.peers.get_mut(&node) };
+        let peer = if is_member { Some(table.named(node)) } else { table.peers.get_mut(&node).map(Box::as_mut) };
         let Some(peer) = peer else { return };
         let was_member = std::mem::replace(&mut peer.is_member, is_member);
         if is_member && !was_member {
