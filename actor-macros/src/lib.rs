@@ -200,6 +200,7 @@ use proc_macro::TokenStream;
 /// - Of two methods with the same name, it may show another one than the reference calls.
 /// - A reference may lack the methods of protocols and further impls if two of its actor's protocols are spelled alike,
 ///   or if a generic actor implements one protocol for all instances and another for a single one.
+/// - If `distributed-actor` is a path dependency, rust-analyzer 1.95 may panic after a type is renamed. Restart it then.
 /// - `rust-analyzer.procMacro.processes` has to stay at its default of 1.
 /// - Until the editor restarts, the macro remembers each spelling of an impl's type and protocol, and of the name of the
 ///   first method under `extend`. Each adds a term to the expansions of that actor's newer impls.
