@@ -116,8 +116,10 @@ fn a_tagged_or_untagged_enum_of_any_depth_is_refused() {
 #[test]
 fn a_value_with_large_levels_is_refused_before_it_overflows_the_stack() {
     const LARGE: usize = 36 << 10;
+    // On Windows, a value may take half as much stack.
+    const FITTING: usize = if cfg!(windows) { 10 } else { 20 };
     for send_all in [send_large::<LARGE, 0>, send_large::<0, LARGE>] {
-        send_all(20).into_iter().for_each(Result::unwrap);
+        send_all(FITTING).into_iter().for_each(Result::unwrap);
         for depth in [62, 100, 1000] {
             send_all(depth).into_iter().for_each(assert_too_deep);
         }
