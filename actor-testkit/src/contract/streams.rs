@@ -35,7 +35,8 @@ pub async fn a_stream_goes_there_and_back<T: SystemUnderTest>(subject: T) {
 
 pub async fn an_empty_stream_ends<T: SystemUnderTest>(subject: T) {
     let Some(echo) = Echo::of(&subject).await else { return };
-    assert_eq!(read(echo.pass_on(Streaming::from_iter([])).await).await, []);
+    let echoed = read(echo.pass_on(Streaming::from_iter([])).await).await;
+    assert!(echoed.is_empty(), "an empty stream has arrived as {echoed:?}");
 }
 
 pub async fn an_item_does_not_wait_for_the_next_one<T: SystemUnderTest>(subject: T) {
