@@ -131,17 +131,20 @@ impl Case {
         let network = Network::seeded(self.seed);
         network.latency(MS);
         let places = if self.kind == Kind::Actor { 1 } else { places };
+        // A call with less time than its method is no follow-up.
+        let with_time = |node: NodeBuilder| node.call_timeout(self.timeout.max(10 * SECOND));
+        let for_backend = |node| if self.is_production { for_production(node) } else { node };
         let mut nodes = Vec::new();
         let mut local = None;
         for _ in 0..if self.way == Way::Replicas { 2 } else { 1 } {
-            let node = network.node_with(|node| if self.is_production { for_production(node) } else { node }).await;
+            let node = network.node_with(|node| with_time(for_backend(node))).await;
             let (backend, _) = self.kind.spawn(&node, places as usize);
             node.register("backend", &backend).unwrap();
             local = Some(backend);
             nodes.push(node);
         }
         let capacity = CAPACITY * nodes.len() as f64 / f64::from(self.steps);
-        let front = if self.way == Way::Local { nodes[0].clone() } else { network.node().await };
+        let front = if self.way == Way::Local { nodes[0].clone() } else { network.node_with(with_time).await };
         let backend = match self.way {
             Way::Local => local.unwrap(),
             Way::Lookup => front.lookup(nodes[0].address(), "backend").await.unwrap(),
@@ -169,7 +172,17 @@ impl Case {
         let goodput = rate / scene.capacity;
         let report = format!("{self:?}, {traffic}: {goodput:.3} good, {half_done:.3} half done");
         println!("{report}");
-        if goodput >= 0.85 && half_done <= 0.15 { None } else { Some(report) }
+        let loss_max = self.loss_max();
+        if goodput >= 1.0 - loss_max && half_done <= loss_max { None } else { Some(report) }
+    }
+
+    /// Returns the share of the capacity that may be wasted, and of the begun orders that may be half done.
+    ///
+    /// An overload runs out after 30 s, and many orders in the queue then miss their deadline. With a long deadline and without
+    /// `queue_time_max`, that queue holds a large share of the orders of those 30 s.
+    fn loss_max(self) -> f64 {
+        let has_long_queue = !self.is_production && self.timeout >= 10 * SECOND;
+        if has_long_queue && self.steps > 2 { 0.3 } else { 0.15 }
     }
 }
 
@@ -197,6 +210,19 @@ async fn several_calls_in_a_row_keep_their_goodput_with_other_deadlines_and_load
         ];
         let (timeout, places, load) = shapes[seed as usize % 7];
         failures.extend(Case::draw(seed, seed / 7 % 2 == 0, timeout * MS).offer(places, load).await);
+    }
+    assert_eq!(failures, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_with_more_than_the_default_time_keep_their_goodput_with_a_longer_call_timeout() {
+    let mut failures = Vec::new();
+    for seed in seeds(12) {
+        let case = Case::draw(seed, true, 30 * SECOND);
+        let scene = case.scene(4).await;
+        let start = Instant::now();
+        scene.offer(case, 2.0, 20 * SECOND).await;
+        failures.extend(case.judge(&scene, start + 10 * SECOND, start + 20 * SECOND, "for 20 s"));
     }
     assert_eq!(failures, [""; 0]);
 }
