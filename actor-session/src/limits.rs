@@ -212,6 +212,7 @@ pub struct Limits {
     ///
     /// If a method calls the same actor several times, an overloaded actor refuses only the first of these calls. If the later ones
     /// run out of time, it refuses first calls sooner, after as little as a sixteenth of their time. This limit applies to all of them.
+    /// A call whose timeout ends before the deadline of that method counts as a first call, even if that timeout is the default.
     ///
     /// An actor system of your own has to mark its messages with `ResultHandler::is_one_way`, if they have a timeout.
     pub queue_time_max: Duration,
