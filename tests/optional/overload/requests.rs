@@ -132,19 +132,22 @@ impl Case {
         network.latency(MS);
         let places = if self.kind == Kind::Actor { 1 } else { places };
         // A call with less time than its method is no follow-up.
-        let with_time = |node: NodeBuilder| node.call_timeout(self.timeout.max(10 * SECOND));
-        let for_backend = |node| if self.is_production { for_production(node) } else { node };
+        let for_front = |node: NodeBuilder| node.call_timeout(self.timeout.max(10 * SECOND));
+        let for_backend = |node| {
+            let node = if self.way == Way::Local { for_front(node) } else { node };
+            if self.is_production { for_production(node) } else { node }
+        };
         let mut nodes = Vec::new();
         let mut local = None;
         for _ in 0..if self.way == Way::Replicas { 2 } else { 1 } {
-            let node = network.node_with(|node| with_time(for_backend(node))).await;
+            let node = network.node_with(for_backend).await;
             let (backend, _) = self.kind.spawn(&node, places as usize);
             node.register("backend", &backend).unwrap();
             local = Some(backend);
             nodes.push(node);
         }
         let capacity = CAPACITY * nodes.len() as f64 / f64::from(self.steps);
-        let front = if self.way == Way::Local { nodes[0].clone() } else { network.node_with(with_time).await };
+        let front = if self.way == Way::Local { nodes[0].clone() } else { network.node_with(for_front).await };
         let backend = match self.way {
             Way::Local => local.unwrap(),
             Way::Lookup => front.lookup(nodes[0].address(), "backend").await.unwrap(),
@@ -178,11 +181,11 @@ impl Case {
 
     /// Returns the share of the capacity that may be wasted, and of the begun orders that may be half done.
     ///
-    /// An overload runs out after 30 s, and many orders in the queue then miss their deadline. With a long deadline and without
-    /// `queue_time_max`, that queue holds a large share of the orders of those 30 s.
+    /// The actor stops refusing 30 s after a miss, and many queued orders then miss their deadline. Their share grows with the
+    /// number of calls in an order, and with the deadline unless there is a `queue_time_max`.
     fn loss_max(self) -> f64 {
         let has_long_queue = !self.is_production && self.timeout >= 10 * SECOND;
-        if has_long_queue && self.steps > 2 { 0.3 } else { 0.15 }
+        if has_long_queue && self.steps > 3 { 0.3 } else { 0.15 }
     }
 }
 
@@ -215,7 +218,7 @@ async fn several_calls_in_a_row_keep_their_goodput_with_other_deadlines_and_load
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_with_more_than_the_default_time_keep_their_goodput_with_a_longer_call_timeout() {
+async fn long_requests_keep_their_goodput_with_a_longer_call_timeout_and_the_settings_for_production() {
     let mut failures = Vec::new();
     for seed in seeds(12) {
         let case = Case::draw(seed, true, 30 * SECOND);
