@@ -25,7 +25,6 @@ mod pauses;
 mod rival_impls;
 #[doc(hidden)]
 pub mod runtime;
-mod sort;
 mod state_log;
 
 // Ids and errors.
@@ -95,6 +94,5 @@ pub use self::{
     rare_fields::{Credential, LocalOption, RareFields},
     reply::{NotResult, Probe},
     runtime::{IN_PAGE, Instant, now},
-    sort::{sort_by, sort_by_key},
     state_log::{StateLog, StateWarning},
 };

@@ -429,7 +429,7 @@ impl Session {
     pub(super) fn refuse_items(&mut self, error: &SystemError) {
         let held = self.streams.receiving.iter().map(|(stream, receiving)| (receiving.held(), *stream));
         let mut held: Vec<_> = held.filter(|(held, _)| *held > 0).collect();
-        actor_wire::sort_by(&mut held, Ord::cmp);
+        held.sort_unstable();
         let all = held.iter().fold(0_u64, |all, (held, _)| all.saturating_add(*held));
         let mut freed = 0_u64;
         while freed < all.div_ceil(2)

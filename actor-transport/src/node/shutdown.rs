@@ -17,7 +17,6 @@ use actor_core::{
 use actor_wire::{
     Instant, now,
     runtime::{self, Handle},
-    sort_by_key,
 };
 
 use super::{
@@ -236,7 +235,7 @@ impl Inner {
             self.connector.listening.stop(&self.runtimes);
             let mut links = self.stop_all();
             // Relayed links go first, because they need the others.
-            sort_by_key(&mut links, |link| !link.is_relayed());
+            links.sort_by_key(|link| !link.is_relayed());
             for link in &links {
                 link.say_goodbye(Goodbye::Done);
             }

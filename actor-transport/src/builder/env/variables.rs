@@ -3,10 +3,7 @@
 use std::{ffi::OsString, fmt::Display, path::Path};
 
 use actor_core::SystemError;
-use actor_wire::{
-    input::{is_key_material, stray_characters, trim, unquote},
-    sort_by,
-};
+use actor_wire::input::{is_key_material, stray_characters, trim, unquote};
 
 /// An environment variable that is missing, misspelt or malformed: see [`from_env`](crate::NodeBuilder::from_env).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -79,7 +76,7 @@ impl Variables {
         let mut variables = Self { prefix, values: Vec::new() };
         let mut others = Vec::new();
         // Sorted, so that the error does not depend on the order of the environment.
-        sort_by(&mut all, |one, other| one.0.cmp(&other.0));
+        all.sort_by(|one, other| one.0.cmp(&other.0));
         for (name, value) in &all {
             let name = name.to_string_lossy();
             let Some((variable, _)) = NAMES.into_iter().find(|(variable, _)| variables.name(*variable) == name) else {

@@ -3,7 +3,7 @@
 use std::{collections::HashMap, sync::Mutex, time::Duration};
 
 use actor_core::SystemError;
-use actor_wire::{lock, sort_by_key};
+use actor_wire::lock;
 
 use super::view::ClusterView;
 use crate::{
@@ -82,7 +82,7 @@ impl Attempts {
         let discovered = results.discoveries.values().flatten().flatten().flatten();
         let (own, mut others): (Vec<_>, Vec<_>) =
             contacts.iter().chain(discovered).partition(|address| inner.is_at(&Endpoint::any(address)));
-        sort_by_key(&mut others, |address| address.as_str());
+        others.sort_unstable_by_key(|address| address.as_str());
         others.dedup();
 
         let is_alone = view.others().next().is_none();

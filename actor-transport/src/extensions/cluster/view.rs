@@ -3,7 +3,6 @@
 use std::{fmt, ops::Deref, sync::Arc};
 
 use actor_core::NodeId;
-use actor_wire::sort_by_key;
 
 use super::member::{Member, MemberState};
 
@@ -28,7 +27,7 @@ struct ViewContent {
 
 impl ClusterView {
     pub(crate) fn new(own: NodeId, mut members: Vec<Member>, departed: Vec<Member>) -> Self {
-        sort_by_key(&mut members, Member::id);
+        members.sort_by_key(Member::id);
         members.dedup_by_key(|member| member.id());
         Self { content: Arc::new(ViewContent { own, members, departed, has_left: false }) }
     }
@@ -84,7 +83,7 @@ impl ClusterView {
     #[must_use]
     pub fn named(&self, name: &str) -> Option<Named<'_>> {
         let mut all: Vec<_> = self.members().iter().filter(|member| member.name() == name).collect();
-        sort_by_key(&mut all, |member| member.state());
+        all.sort_by_key(|member| member.state());
         let first = *all.first()?;
         Some(Named { first, all })
     }

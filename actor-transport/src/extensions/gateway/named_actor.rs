@@ -6,7 +6,7 @@ use actor_core::{
     __json::JsonForms, ActorId, AnyLocal, AnyRef, BoxFuture, CallError, Credential, Header, IncomingCall, MethodInfo,
     MethodSchema, MethodTypes, SystemError,
 };
-use actor_wire::{now, now_or_never, sort_by};
+use actor_wire::{now, now_or_never};
 use tracing::Instrument as _;
 
 use super::json_caller::{call_in_json, takes_json};
@@ -47,7 +47,7 @@ impl Node {
     #[must_use]
     pub fn registered_names(&self) -> Vec<String> {
         let mut names: Vec<_> = self.inner.kept.names().into_values().flatten().collect();
-        sort_by(&mut names, Ord::cmp);
+        names.sort_unstable();
         names
     }
 

@@ -1,7 +1,5 @@
 //! Collects the problems of a node.
 
-use actor_wire::sort_by_key;
-
 use super::overload::overload_problems;
 use crate::{
     extensions::{cluster::state::ClusterState, readiness::Readiness},
@@ -67,7 +65,7 @@ pub(super) fn problems(inner: &Inner) -> Vec<Problem> {
     let mut problems = problems_of_readiness(inner);
     problems.extend(abandoned::problems(inner));
     problems.extend(overload_problems(inner));
-    sort_by_key(&mut problems, |problem| (!problem.blocks_readiness, problem.kind));
+    problems.sort_by_key(|problem| (!problem.blocks_readiness, problem.kind));
     problems
 }
 

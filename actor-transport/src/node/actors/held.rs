@@ -13,7 +13,7 @@ use std::{
 };
 
 use actor_core::{ActorId, NodeId};
-use actor_wire::{lock, sort_by_key};
+use actor_wire::lock;
 use tokio::sync::Notify;
 
 use super::tally::Tally;
@@ -104,7 +104,7 @@ impl HeldActors {
         let ids = table.by_lender.get(&peer).into_iter().flatten();
         let mut actors: Vec<_> = ids.filter_map(|id| table.actors.get(id)?.actor.upgrade()).collect();
         drop(table);
-        sort_by_key(&mut actors, |held| held.id);
+        actors.sort_unstable_by_key(|held| held.id);
         actors
     }
 
@@ -126,7 +126,7 @@ impl HeldActors {
     /// Takes the actors that have become suspect, ordered by id.
     pub(crate) fn take_suspects(&self) -> Vec<ActorId> {
         let mut suspects: Vec<_> = mem::take(&mut lock(&self.table).suspects).into_iter().collect();
-        sort_by_key(&mut suspects, |id| *id);
+        suspects.sort_unstable();
         suspects
     }
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use actor_core::{ActorId, ActorSystem, AnyLocal, Hold, NodeId, later};
-use actor_wire::{Instant, lock, now, sort_by};
+use actor_wire::{Instant, lock, now};
 use tokio::sync::Notify;
 
 use super::{
@@ -280,7 +280,7 @@ impl LentActors {
         for (peer, loans) in &all.peers {
             let due = loans.iter().filter(|(_, loan)| loan.check_at.is_some_and(|at| at <= now));
             let mut due: Vec<_> = due.map(|(id, loan)| (*id, loan.version)).collect();
-            sort_by(&mut due, Ord::cmp);
+            due.sort_unstable();
             if !due.is_empty() {
                 by_peer.push((*peer, due));
             }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{ActorId, CancelToken, DeadLetter, Header, MethodInfo, MethodTypes, SystemError, TraceParent};
-use actor_wire::{Instant, Terminated, compat::unknown_operation, now, sort_by};
+use actor_wire::{Instant, Terminated, compat::unknown_operation, now};
 
 use super::{
     admission::{admit_call, admit_unknown},
@@ -71,7 +71,7 @@ impl ReaderTurn<'_> {
         let mut cancelled: Vec<InboundKey> =
             events.filter_map(|event| if let Event::Cancel(key) = event { Some(*key) } else { None }).collect();
         if cancelled.len() > 1 {
-            sort_by(&mut cancelled, Ord::cmp);
+            cancelled.sort_unstable();
         }
         let arrived = reader.budget.arrived;
         let half = reader.serving.half.take();

@@ -10,7 +10,6 @@ use actor_core::{BoxFuture, NodeId, Pauses, SystemError, later};
 use actor_wire::{
     IN_PAGE, now,
     runtime::{timeout, timeout_at},
-    sort_by_key,
 };
 
 use super::{
@@ -98,7 +97,7 @@ async fn try_addresses(link: &Arc<PeerLink>) {
         addresses.truncate(1);
     }
     // Addresses that do not leave the machine come first.
-    sort_by_key(&mut addresses, |address| !inner.is_local(address));
+    addresses.sort_by_key(|address| !inner.is_local(address));
     // An address such as `0.0.0.0` that this node has, too, would lead to itself. Skip it if there is a specific one.
     if addresses.iter().any(|address| !address.is_unspecified()) {
         addresses.retain(|address| !(address.is_unspecified() && inner.addresses.contains(address)));
@@ -454,7 +453,7 @@ async fn try_sockets(
         None => timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??,
     };
     // Begin with the IP address at which the node has last answered, and not with the host's other servers.
-    sort_by_key(&mut sockets, |socket| {
+    sockets.sort_by_key(|socket| {
         inner.connector.known_at.get(&Endpoint { address: address.clone(), socket: Some(*socket) }) != Some(node)
     });
     let is_asking = node == NO_NODE;

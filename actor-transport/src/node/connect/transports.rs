@@ -3,7 +3,6 @@
 use std::{collections::HashMap, sync::Arc};
 
 use actor_core::SystemError;
-use actor_wire::sort_by;
 
 use crate::{
     Address, Transport,
@@ -53,7 +52,7 @@ impl Transports {
             return "it stands for a `Dial`, which works only on a node that has a service with it".into();
         }
         let mut schemes: Vec<_> = self.0.keys().map(String::as_str).collect();
-        sort_by(&mut schemes, Ord::cmp);
+        schemes.sort_unstable();
         format!("no transport of this node has that scheme; it has: {}", schemes.join(", "))
     }
 

@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use actor_core::{ActorId, NodeId, OneLine};
-use actor_wire::{StateLog, StateWarning, after, lock, now, sort_by};
+use actor_wire::{StateLog, StateWarning, after, lock, now};
 
 use crate::{
     health::{Problem, ProblemKind},
@@ -110,7 +110,7 @@ fn describe(link: &PeerLink) -> Vec<String> {
 }
 
 fn most_frequent(instances: &mut [u64]) -> u64 {
-    sort_by(instances, Ord::cmp);
+    instances.sort_unstable();
     let longest = instances.chunk_by(u64::eq).max_by_key(|run| run.len());
     longest.and_then(<[u64]>::first).copied().unwrap_or_default()
 }

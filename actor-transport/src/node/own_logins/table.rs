@@ -6,7 +6,6 @@
 use std::{cmp::Reverse, collections::HashSet, mem};
 
 use actor_core::NodeId;
-use actor_wire::sort_by_key;
 
 use super::{
     NO_USER, Stamp,
@@ -152,9 +151,7 @@ impl LoginTable {
     pub(crate) fn successors_of(&self, server: NodeId) -> Vec<Successor> {
         let mut successors: Vec<_> =
             self.successors.iter().filter(|successor| successor.server == server).cloned().collect();
-        sort_by_key(&mut successors, |successor| {
-            Reverse(self.services.get(&successor.address).and_then(|used| used.made))
-        });
+        successors.sort_by_key(|successor| Reverse(self.services.get(&successor.address).and_then(|used| used.made)));
         successors
     }
 

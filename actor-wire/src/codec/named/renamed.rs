@@ -94,7 +94,7 @@ impl<'a> Search<'a, '_> {
             return Some(());
         }
         let mut absent: Vec<_> = absent.into_iter().map(|(key, (index, value))| (index, key, value)).collect();
-        crate::sort_by(&mut absent, Ord::cmp);
+        absent.sort_unstable();
         absent.truncate(FIELDS_MAX);
         // A field is not lost if an absent one has its value: the reader knows the sent name as an alias.
         lost.retain(|(_, value)| {

@@ -215,7 +215,7 @@ impl Schema {
             }
         }
         for names in variants.iter_mut() {
-            crate::sort_by_key(names, |name| !self.has(node, Quirk::OwnName(name)));
+            names.sort_by_key(|name| !self.has(node, Quirk::OwnName(name)));
         }
         variants
     }

@@ -329,7 +329,7 @@ impl Tracer {
             None => true,
         };
         let mut order: Vec<usize> = (0..fields.len()).filter(is_given).collect();
-        crate::sort_by_key(&mut order, |field| {
+        order.sort_by_key(|field| {
             let value = &self.nodes[fields[*field].node as usize];
             let comes_last = self.is_json && value.is_given_up || self.tries_defaults() && !value.was_read;
             (comes_last, value.failures)

@@ -448,7 +448,7 @@ impl Tracer {
             let into = same.unwrap_or(if alias > 0 { alias - 1 } else { 1 });
             let names = fields[alias].names.clone();
             fields[into].names.extend(names);
-            crate::sort_by(&mut fields[into].names, Ord::cmp);
+            fields[into].names.sort_unstable();
             fields.remove(alias);
             self.learned += 1;
         }
