@@ -7,6 +7,7 @@ use hyper::{
     HeaderMap,
     header::{AUTHORIZATION, HOST, HeaderName, ORIGIN},
 };
+use subtle::ConstantTimeEq;
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
@@ -89,7 +90,7 @@ impl Access {
         let Some(token) = &self.token else { return Ok(()) };
         let given = text(headers, &AUTHORIZATION).and_then(|value| value.split_once(' '));
         let given = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, token)| token);
-        let is_right = given.is_some_and(|given| same(token.as_bytes(), given.trim().as_bytes()));
+        let is_right = given.is_some_and(|given| token.as_bytes().ct_eq(given.trim().as_bytes()).into());
         if is_right && !token.is_empty() { Ok(()) } else { Err(Refusal::Token) }
     }
 }
@@ -110,12 +111,6 @@ fn without_port(host: &str) -> &str {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,
     }
-}
-
-/// Compares in a time that does not depend on how much of the token is right.
-fn same(expected: &[u8], given: &[u8]) -> bool {
-    let differences = expected.iter().zip(given).fold(0, |all, (one, other)| all | (one ^ other));
-    expected.len() == given.len() && differences == 0
 }
 
 #[cfg(test)]

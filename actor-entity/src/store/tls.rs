@@ -2,7 +2,7 @@
 
 use std::{fmt, path::PathBuf, sync::Arc};
 
-use actor_wire::input::{pem, shown_path};
+use actor_wire::input::{pem, shown_path, without_secrets};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, InconsistentKeys, RootCertStore, SignatureScheme,
     client::{
@@ -10,7 +10,7 @@ use rustls::{
         verify_server_cert_signed_by_trust_anchor, verify_server_name,
     },
     crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime},
+    pki_types::{CertificateDer, ServerName, UnixTime},
     server::ParsedCertificate,
     sign::{CertifiedKey, SingleCertAndKey},
 };
@@ -68,13 +68,14 @@ impl TlsOptions {
 
 /// Returns the name that the certificate of `host` must have. An IPv6 address may be in brackets.
 pub(crate) fn server_name(host: &str) -> Result<ServerName<'static>, StoreError> {
-    ServerName::try_from(host.trim_start_matches('[').trim_end_matches(']').to_owned())
-        .map_err(|_| StoreError::new(format_args!("`{host}` is neither a host name nor an IP address")))
+    ServerName::try_from(host.trim_start_matches('[').trim_end_matches(']').to_owned()).map_err(|_| {
+        StoreError::new(format_args!("`{}` is neither a host name nor an IP address", without_secrets(host)))
+    })
 }
 
 fn identity(chain: &Pem, key: &Pem, provider: &CryptoProvider) -> Result<SingleCertAndKey, StoreError> {
     let unusable = |why: &dyn fmt::Display| key.unusable("private key", why);
-    let der: PrivateKeyDer<'_> = pem::private_key(&key.read("private key")?).map_err(|error| unusable(&error))?;
+    let der = pem::private_key(&key.read("private key")?).map_err(|error| unusable(&error))?;
     let signer = provider.key_provider.load_private_key(der.clone_key());
     let signer = signer.map_err(|error| unusable(&pem::unusable_key(der.secret_der(), &error)))?;
     let identity = CertifiedKey::new(chain.certificates("client certificate")?, signer);

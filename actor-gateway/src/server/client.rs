@@ -10,6 +10,7 @@ use std::{
 use actor_core::{CallScope, MethodInfo, NodeId, Peer, catch_panic};
 use actor_wire::input::{stray_characters, trim};
 use axum::http::{HeaderMap, HeaderValue, Method as Verb, Request, header};
+use subtle::{Choice, ConstantTimeEq};
 use tonic::Code;
 
 use crate::{catalog::failure::Failure, http::query, server::sockets::ListedSocket};
@@ -114,8 +115,11 @@ impl Access {
         // A token in a query may still have the line break of its file.
         let token = trim(client.token().unwrap_or_default());
         // All tokens are compared, so that the time does not show which one has matched.
-        let is_known = self.tokens.iter().fold(false, |found, known| found | is_same(trim(known), token));
-        if self.tokens.is_empty() || (is_known && !token.is_empty()) {
+        let mut is_known = Choice::from(0);
+        for known in &self.tokens {
+            is_known |= trim(known).as_bytes().ct_eq(token.as_bytes());
+        }
+        if self.tokens.is_empty() || (bool::from(is_known) && !token.is_empty()) {
             return Ok(());
         }
         Err(Failure::new(Code::Unauthenticated, "expected a header `Authorization: Bearer ..` with a valid token"))
@@ -224,20 +228,4 @@ fn is_same_site(known: &str, origin: &str) -> bool {
     let known = known.trim_end_matches('/');
     let usual_port = if known.starts_with("https:") { ":443" } else { ":80" };
     [known, known.strip_suffix(usual_port).unwrap_or(known)].iter().any(|known| known.eq_ignore_ascii_case(origin))
-}
-
-/// Compares two tokens in a time that does not depend on where they differ.
-fn is_same(a: &str, b: &str) -> bool {
-    a.len() == b.len() && a.bytes().zip(b.bytes()).fold(0, |difference, (a, b)| difference | (a ^ b)) == 0
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_token_is_the_same_only_if_all_of_it_is() {
-        assert!(is_same("secret", "secret"));
-        assert!(!is_same("secret", "secre") && !is_same("secret", "Secret") && !is_same("secret", "secreT"));
-    }
 }

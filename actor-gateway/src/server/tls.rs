@@ -66,7 +66,7 @@ pub(crate) fn identity(
     key: &[u8],
 ) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), String> {
     let chain = pem::certificates(chain).map_err(|error| format!("the certificate chain cannot be read: {error}"))?;
-    let key: PrivateKeyDer<'_> = pem::private_key(key).map_err(|error| format!("the key cannot be read: {error}"))?;
+    let key = pem::private_key(key).map_err(|error| format!("the key cannot be read: {error}"))?;
     if let Err(error) = provider().key_provider.load_private_key(key.clone_key()) {
         return Err(format!("the key cannot be used: {}", pem::unusable_key(key.secret_der(), &error)));
     }

@@ -12,7 +12,7 @@ use super::TransportError;
 /// The scheme selects the transport, which interprets the rest.
 ///
 /// `Display` and [`as_str`](Self::as_str) give the whole address. `Debug`, errors, log lines and snapshots have `***` in place of
-/// its query and its login, which may be secret.
+/// its login, its query and its fragment, which may be secret.
 ///
 #[cfg_attr(not(doctest), doc = include_str!("../examples/address.md"))]
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -2,14 +2,16 @@
 //!
 //! Transports, stores and the gateway share this code. Nothing is dropped in silence, and no error quotes the input.
 
-#[cfg(feature = "pem")]
-mod item;
+#[cfg(feature = "encodings")]
+mod encoding;
 #[cfg(feature = "pem")]
 mod key;
 #[cfg(feature = "pem")]
-pub mod pem;
+mod kind;
 #[cfg(feature = "pem")]
-mod scan;
+pub mod pem;
 mod text;
 
-pub use self::text::{decode, is_key_material, shown_path, stray_characters, trim, unquote, without_secrets};
+#[cfg(feature = "encodings")]
+pub use self::encoding::{decode, decode_lossy};
+pub use self::text::{is_key_material, shown_path, stray_characters, trim, unquote, without_secrets};

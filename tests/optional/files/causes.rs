@@ -175,13 +175,14 @@ fn a_file_that_is_still_in_base64_is_named_in_each_form() {
         if content.is_ascii() {
             texts.push(format!("data:\n  ca.crt: {encoded}\n"));
             texts.push(format!("'{encoded}'"));
-            texts.push(format!("{}{encoded}", ca.pem()));
         }
         for (form, file) in texts.iter().flat_map(|text| text_forms(text)) {
             let error = Trust::from_pem(file).unwrap_err().to_string();
             assert!(error.contains("base64 -d") && !error.contains("damaged"), "{form}: {error}");
         }
     }
+    let joined = format!("{}{}", ca.pem(), BASE64_STANDARD.encode(ca.pem()));
+    assert_discreet(Trust::from_pem(joined).unwrap_err(), "base64 -d", "");
 }
 
 #[tokio::test]
@@ -228,4 +229,21 @@ async fn the_commands_that_the_messages_name_mend_the_files_of_openssl() {
         openssl(&format!("ec -in {old} -out new.key"));
         load("new.key").expect(old);
     }
+
+    openssl("pkey -in key -text -out text.key");
+    openssl("pkey -in key -traditional -out traditional.key");
+    openssl("pkey -in key -outform DER -out der.key");
+    for key in ["text.key", "traditional.key", "der.key"] {
+        load(key).expect(key);
+    }
+    for form in ["pkey -aes128", "pkey -aes128 -traditional", "pkcs8 -topk8 -outform DER"] {
+        openssl(&format!("{form} -in key -passout pass:word -out old.key"));
+        assert_discreet(load("old.key").unwrap_err(), "openssl pkey -in FILE", "");
+        openssl("pkey -in old.key -passin pass:word -out new.key");
+        load("new.key").expect(form);
+    }
+    openssl("pkcs12 -export -in crt -inkey key -passout pass:word -out old.p12");
+    assert_discreet(load("old.p12").unwrap_err(), "openssl pkcs12 -nodes -in FILE", "");
+    openssl("pkcs12 -nodes -in old.p12 -passin pass:word -out crt");
+    load("crt").unwrap();
 }

@@ -12,7 +12,7 @@ use transport_nats::NatsTransport;
 use transport_security::{DevelopmentCa, Identity, Tls, Trust};
 use transport_tls::TlsTransport;
 
-use super::saved::{assert_discreet, block, der, forms, save, text_forms};
+use super::saved::{assert_discreet, block, der, forms, pem_forms, save};
 use crate::zoo::{meet, mutual};
 
 async fn assert_connects(client: Tls, server: Tls, form: &str) {
@@ -24,7 +24,7 @@ async fn assert_connects(client: Tls, server: Tls, form: &str) {
 async fn each_authority_of_a_joined_bundle_is_trusted() {
     let one = DevelopmentCa::new().unwrap();
     let two = DevelopmentCa::new().unwrap();
-    for ((form, first), (_, second)) in forms(one.pem()).into_iter().zip(forms(two.pem())) {
+    for ((form, first), (_, second)) in pem_forms(one.pem()).into_iter().zip(pem_forms(two.pem())) {
         let trust = Trust::from_pem([first, second].concat()).expect(form);
         let tls = |ca: &DevelopmentCa| mutual(ca.issue("node").unwrap().identity().unwrap(), trust.clone());
         assert_connects(tls(&one), tls(&two), form).await;
@@ -37,9 +37,10 @@ async fn an_identity_is_read_in_each_form() {
     let issued = ca.issue("node").unwrap();
     let node = Node::builder().start().await.unwrap();
     for ((form, chain), (_, key)) in forms(issued.pem()).into_iter().zip(forms(issued.key_pem())) {
-        let both = [chain.clone(), key.clone()].concat();
         let client = mutual(Identity::from_pem(&chain, &key).expect(form), ca.trust().unwrap());
-        let server = mutual(Identity::from_pem(&both, &both).expect(form), ca.trust().unwrap());
+        let both = [chain.clone(), key.clone()].concat();
+        let server = if form == "DER" { Identity::from_pem(&chain, &key) } else { Identity::from_pem(&both, &both) };
+        let server = mutual(server.expect(form), ca.trust().unwrap());
         assert_connects(client, server, form).await;
         Gateway::new(&node).tls(chain, key).serve("127.0.0.1:0").await.expect(form);
     }
@@ -51,7 +52,7 @@ async fn a_development_authority_is_loaded_in_each_form() {
     let folder = TempDir::new().unwrap();
     ca.save(&folder).unwrap();
     let key = std::fs::read_to_string(folder.path().join("ca.key")).unwrap();
-    for ((form, certificate), (_, key)) in text_forms(ca.pem()).into_iter().zip(text_forms(&key)) {
+    for ((form, certificate), (_, key)) in pem_forms(ca.pem()).into_iter().zip(forms(&key)) {
         save(&folder, "ca.pem", certificate);
         save(&folder, "ca.key", key);
         let loaded = DevelopmentCa::load(&folder).expect(form);
@@ -98,7 +99,8 @@ async fn a_bad_key_is_refused_with_its_cause_and_is_not_quoted() {
         (chain, secret.replace("PRIVATE", "EC PRIVATE").replacen("KEY-----", headers, 1), "encrypted"),
         (chain, String::new(), "empty"),
         (chain, chain.to_owned(), "found a certificate"),
-        (one_line.as_str(), secret.to_owned(), "found a private key"),
+        (secret, secret.to_owned(), "found a private key"),
+        (one_line.as_str(), secret.to_owned(), "expected a certificate"),
         (block("CERTIFICATE", &der(secret)).as_str(), secret.to_owned(), "found a private key"),
     ] {
         assert_all_refuse(&authority, &save(&folder, "chain", chain), &save(&folder, "key", &key), cause, secret).await;

@@ -11,7 +11,7 @@ use transport_security::{Identity, Tls, Trust};
 use transport_tls::TlsTransport;
 use transport_websocket::WebSocketTransport;
 
-use super::saved::{block, der, forms, pkcs_7, save, value};
+use super::saved::{block, der, forms, pem_forms, pkcs_7, refused_forms, save, value};
 use crate::zoo::{meet, mutual};
 
 /// The serial number of the node that has the lists. Its peers have 1 to 3.
@@ -124,8 +124,10 @@ async fn a_list_counts_in_each_form_also_behind_an_older_one() {
     let folder = TempDir::new().unwrap();
     let old = ca.sign(list(2023, 1, &[]));
     for (form, new) in forms(&ca.sign(list(2024, 2, &[2]))) {
-        for before in [Vec::new(), old.clone().into(), der(&old)] {
-            let file = save(&folder, "ca.crl", [before, new.clone()].concat());
+        let mut files = vec![new.clone()];
+        files.extend(pem_forms(&old).into_iter().filter(|old| old.0 == form).map(|old| [old.1, new.clone()].concat()));
+        for file in files {
+            let file = save(&folder, "ca.crl", file);
             assert_eq!(ca.revoked_by(ca.trust().with_revocations_file(file).expect(form)).await, [2], "{form}");
         }
     }
@@ -189,7 +191,7 @@ fn a_file_without_a_whole_list_is_refused() {
     let list = ca.sign(list(2024, 1, &[1]));
     for (content, cause) in [
         (Vec::new(), "empty"),
-        (b"<html>Not Found</html>".to_vec(), "neither PEM nor DER"),
+        (b"<html>Not Found</html>".to_vec(), "cannot be read as PEM"),
         (ca.pem.clone().into(), "found a certificate"),
         (der(&ca.pem), "found a certificate"),
         (format!("{list}{}", &list[..100]).into(), "truncated"),
@@ -238,16 +240,22 @@ async fn a_renewed_certificate_keeps_the_lists_that_the_program_has_set() {
     assert_eq!(ca.revoked_at(tls, TlsTransport::new).await, [1]);
 }
 
-#[tokio::test]
-async fn a_list_behind_a_comment_counts_unless_its_data_is_commented_out() {
+#[test]
+fn a_list_that_would_be_skipped_is_an_error() {
     let ca = Authority::new("ca");
     let old = ca.sign(list(2023, 1, &[]));
     let new = ca.sign(list(2024, 2, &[2]));
-    let one_line = format!("# issued by ca {}", new.replace(['\r', '\n'], " "));
-    ca.trust().with_revocations(format!("{old}{}", &one_line[..100])).unwrap_err();
-    let commented = new.lines().map(|line| format!("# {line}\n")).collect();
-    for (text, revoked) in [(one_line, vec![2]), (format!("# issued by ca{new}"), vec![2]), (commented, vec![])] {
-        assert_eq!(ca.revoked_by(ca.trust().with_revocations(format!("{old}{text}")).unwrap()).await, revoked);
+    let mut skipped = refused_forms(&new);
+    skipped.push(("DER", der(&new)));
+    skipped.push(("other label", new.replace("X509 CRL", "CRL").into()));
+    for (form, new) in skipped {
+        ca.trust().with_revocations([old.as_bytes(), &new].concat()).expect_err(form);
+        ca.trust().with_revocations([der(&old), new.clone()].concat()).expect_err(form);
+        Trust::from_pem([ca.pem.as_bytes(), &new].concat()).expect_err(form);
+    }
+    let utf_16: Vec<_> = format!("\u{feff}{old}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for new in [der(&new), new.into_bytes()] {
+        ca.trust().with_revocations([utf_16.clone(), new].concat()).unwrap_err();
     }
 }
 

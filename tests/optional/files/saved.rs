@@ -22,15 +22,33 @@ pub(crate) fn text_forms(text: &str) -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-/// Returns one PEM block in each form that keeps its meaning.
-pub(super) fn forms(pem: &str) -> Vec<(&'static str, Vec<u8>)> {
+/// Returns one PEM block in each form that is read. Two files of the same form can be joined.
+pub(super) fn pem_forms(pem: &str) -> Vec<(&'static str, Vec<u8>)> {
     let mut forms = text_forms(pem);
-    forms.push(("escaped", format!("{}\n", pem.escape_debug()).into()));
-    forms.push(("no white space", pem.replace(['\r', '\n'], "").into()));
-    forms.push(("comments", format!("\n# Főtanúsítvány\nsubject=CN = a\n{pem}---\n").into()));
-    forms.push(("quoted", format!("{pem:?}\n").into()));
+    forms.retain(|(form, _)| *form != "one line");
+    forms.push(("comments", format!("\n# BEGIN Főtanúsítvány\nsubject=CN = a\n{pem}---\n").into()));
+    forms.push(("comment in Latin-1", [b"# M\xfcller\n", pem.as_bytes()].concat()));
+    forms
+}
+
+/// Returns one PEM block in each form that is read, which includes DER.
+pub(super) fn forms(pem: &str) -> Vec<(&'static str, Vec<u8>)> {
+    let mut forms = pem_forms(pem);
     forms.push(("DER", der(pem)));
     forms
+}
+
+/// Returns one PEM block in each form that has to be converted.
+pub(super) fn refused_forms(pem: &str) -> Vec<(&'static str, Vec<u8>)> {
+    vec![
+        ("one line", format!("{}\n", pem.replace(['\r', '\n'], " ")).into()),
+        ("escaped", format!("{}\n", pem.escape_debug()).into()),
+        ("no white space", pem.replace(['\r', '\n'], "").into()),
+        ("quoted", format!("\"{}\"\n", pem.trim_end()).into()),
+        ("marker commented out", format!("#{pem}").into()),
+        ("commented out", pem.lines().flat_map(|line| format!("# {line}\n").into_bytes()).collect()),
+        ("UTF-16 without a mark", pem.encode_utf16().flat_map(u16::to_le_bytes).collect()),
+    ]
 }
 
 pub(super) fn der(pem: &str) -> Vec<u8> {

@@ -79,10 +79,42 @@ fn names_keep_their_quotes_with_a_warning() {
 async fn a_shared_secret_is_the_same_in_each_form() {
     let folder = TempDir::new().unwrap();
     let client = Node::builder().shared_secret([b'a'; 32]).start().await.unwrap();
-    for text in ["a".repeat(32), "61".repeat(32), format!("\"{}YWE=\"", "YWFh".repeat(10))] {
-        for (form, content) in text_forms(&format!("{text}\n")) {
-            let server = start_with("SHOP_SECRET_FILE", &save(&folder, "secret", content)).await;
-            client.connect(server.address()).await.expect(form);
+    let raw = "a".repeat(32);
+    let mut forms = vec![("raw", raw.clone().into_bytes())];
+    forms.extend(["\n", "\r\n"].map(|end| (end, format!("{raw}{end}").into_bytes())));
+    for text in ["61".repeat(32), format!("\"{}YWE=\"", "YWFh".repeat(10))] {
+        forms.extend(text_forms(&format!("{text}\n")));
+    }
+    for (form, content) in forms {
+        let server = start_with("SHOP_SECRET_FILE", &save(&folder, "secret", content)).await;
+        client.connect(server.address()).await.expect(form);
+    }
+}
+
+#[tokio::test]
+async fn a_raw_secret_keeps_the_bytes_that_look_like_text() {
+    let folder = TempDir::new().unwrap();
+    for (start, end) in [(*b" \t", b'\r'), (*b"\xff\xfe", b'\n'), (*b"\"a", b'"')] {
+        let mut secret = [b'a'; 32];
+        secret[..2].copy_from_slice(&start);
+        secret[31] = end;
+        let client = Node::builder().shared_secret(secret).start().await.unwrap();
+        for line_break in ["", "\n", "\r\n"] {
+            let file = save(&folder, "secret", [&secret, line_break.as_bytes()].concat());
+            client.connect(start_with("SHOP_SECRET_FILE", &file).await.address()).await.unwrap();
         }
+    }
+}
+
+#[test]
+fn a_raw_secret_with_other_bytes_around_it_is_refused_with_the_cure() {
+    let folder = TempDir::new().unwrap();
+    let secret = "0123456789abcdef".repeat(2);
+    let mut files =
+        ["'*'", " *", "* \n", "*\n\n", "\u{feff}*"].map(|form| form.replace('*', &secret).into_bytes()).to_vec();
+    files.push(format!("\u{feff}{secret}").encode_utf16().flat_map(u16::to_le_bytes).collect());
+    for file in files {
+        let error = Node::builder().from_vars("SHOP", [("SHOP_SECRET_FILE", save(&folder, "secret", file))]);
+        assert_discreet(error.unwrap_err(), "save them in UTF-8, without quotes", &secret);
     }
 }

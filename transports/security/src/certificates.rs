@@ -32,14 +32,14 @@ use crate::{
 /// # Formats
 /// The key may be RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519. An ECDSA key must contain its public key.
 ///
-/// Certificates, keys and revocation lists may be in PEM or DER, and files may be joined. Byte order marks, UTF-16, and
-/// spaces or `\n` in place of line breaks do no harm. Comments are skipped.
+/// Certificates, keys and revocation lists may be in PEM, or one to a file in DER. PEM files may be joined, and may be in
+/// UTF-8, or in UTF-16 with a byte order mark. Indentation, any line endings, and text between the blocks do no harm.
 ///
-/// A certificate with text before its BEGIN marker, such as `#`, is skipped with a warning. So are PKCS #7, PKCS #12 and a
-/// `TRUSTED CERTIFICATE` with trust settings. A revocation list counts unless its data is commented out, too.
+/// A certificate or a list is never skipped. It is an error if one is truncated, damaged, commented out, or has `\n` or
+/// spaces in place of its line breaks. Java keystores, PKCS #7, PKCS #12, a `TRUSTED CERTIFICATE` and an encrypted key
+/// have to be converted, and the error names the command.
 ///
-/// A truncated or damaged block is an error. So are an encrypted key, and revocation lists in PKCS #7. Of several keys,
-/// the first one is used. No error quotes the input.
+/// Of several keys, the first one that can be read is used. No error quotes the input.
 pub struct Identity {
     pub(crate) chain: Vec<CertificateDer<'static>>,
     pub(crate) key: PrivateKeyDer<'static>,
@@ -119,7 +119,7 @@ impl Trust {
         for authority in &certificates {
             roots.add(authority.clone()).map_err(|error| CertificateError::Unusable(error.to_string()))?;
         }
-        let lists: Vec<Vec<u8>> = match pem::revocation_lists(authorities.as_ref()) {
+        let lists = match pem::revocation_lists(authorities.as_ref()) {
             Err(PemError::Missing { .. }) => Vec::new(),
             lists => lists.map_err(unreadable_list)?,
         };
@@ -160,7 +160,7 @@ impl Trust {
     /// # Errors
     /// If there is no list, or one cannot be read. Lists of version 1, delta lists and indirect lists are not supported.
     pub fn with_revocations(mut self, lists: impl AsRef<[u8]>) -> Result<Self, CertificateError> {
-        let lists: Vec<Vec<u8>> = pem::revocation_lists(lists.as_ref()).map_err(unreadable_list)?;
+        let lists = pem::revocation_lists(lists.as_ref()).map_err(unreadable_list)?;
         for der in lists {
             self.revoked.push(Arc::new(RevocationList::new(&der, &self.roots.roots)?));
         }

@@ -2,7 +2,7 @@
 
 use std::{fs, io::Write, path::Path};
 
-use actor_wire::input::decode;
+use actor_wire::input::decode_lossy;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
 };
@@ -72,8 +72,7 @@ impl DevelopmentCa {
     /// ```
     pub fn load(directory: impl AsRef<Path>) -> Result<Self, CertificateError> {
         let certificate = read(&directory.as_ref().join(CERTIFICATE_FILE))?;
-        // A comment may be in any encoding.
-        let certificate = decode(&certificate).unwrap_or_else(|_| String::from_utf8_lossy(&certificate).into_owned());
+        let certificate = decode_lossy(&certificate);
         let key = private_key(&read(&directory.as_ref().join(KEY_FILE))?)?;
         let key = KeyPair::try_from(&key)
             .map_err(|error| CertificateError::Pem { what: "private key", why: error.to_string() })?;

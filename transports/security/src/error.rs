@@ -14,7 +14,7 @@ pub enum CertificateError {
         /// The error of the operating system.
         error: std::io::Error,
     },
-    /// The text is damaged, is neither PEM nor DER, or contains something else.
+    /// The text is damaged, has a part that would be skipped, is neither PEM nor DER, or contains something else.
     #[error("no {what} could be read from the PEM text: {why}")]
     Pem {
         /// The expected content.

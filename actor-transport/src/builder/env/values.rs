@@ -89,30 +89,25 @@ pub(super) fn secret_in_file(path: &str) -> Result<[u8; 32], String> {
 
     use actor_wire::input::{decode, unquote};
     use base64::{Engine, prelude::BASE64_STANDARD};
+    use hex::FromHex;
 
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(1024).read_to_end(&mut bytes));
     read.map_err(|error| format!("the file cannot be read: {error}"))?;
+    // Raw bytes are not trimmed, because any of them may look like white space or a quote.
+    if let Some((raw, b"" | b"\n" | b"\r\n")) = bytes.split_first_chunk() {
+        return Ok(*raw);
+    }
     let text = decode(&bytes).unwrap_or_default();
-    let text = unquote(&text).as_bytes();
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let hexadecimal = text.chunks(2).map(|pair| match pair {
-        [high, low] => u8::try_from(digit(*high)? * 16 + digit(*low)?).ok(),
-        _ => None,
-    });
-    // The first of these readings that has exactly 32 bytes is the secret.
-    let readings = [
-        Some(bytes.clone()),
-        bytes.strip_suffix(b"\n").map(<[u8]>::to_vec),
-        Some(bytes.trim_ascii().to_vec()),
-        bytes.strip_suffix(b"\r\n").map(<[u8]>::to_vec),
-        Some(text.to_vec()),
-        hexadecimal.collect(),
-        BASE64_STANDARD.decode(text).ok(),
-    ];
-    let secret = readings.into_iter().flatten().find_map(|reading| reading.try_into().ok());
+    let text = unquote(&text);
+    if let Ok(secret) = <[u8; 32]>::from_hex(text) {
+        return Ok(secret);
+    }
+    let secret = BASE64_STANDARD.decode(text).ok().and_then(|secret| secret.try_into().ok());
     secret.ok_or_else(|| {
-        "the file must contain 32 bytes: raw, in hexadecimal or in base64, as `openssl rand -hex 32` writes them".into()
+        "the file must contain 32 bytes: raw, in hexadecimal or in base64, as `openssl rand -hex 32` writes them; \
+         if it has 32 characters, save them in UTF-8, without quotes, spaces, empty lines or a byte order mark"
+            .into()
     })
 }
 
