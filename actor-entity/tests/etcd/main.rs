@@ -94,7 +94,7 @@ async fn no_change_is_lost_when_one_of_three_servers_is_killed() {
 async fn addresses_that_are_wrong_are_named_as_the_reason() {
     for address in ["10.0.0.1:2379", "etcd://10.0.0.1:2379", "http://etcd", "http://user@etcd:2379"] {
         let error = EtcdStore::connect([address]).await.unwrap_err().to_string();
-        assert!(error.contains(address) && error.contains("http://10.0.0.1:2379"), "{error}");
+        assert!(error.contains(&address.replace("user", "***")) && error.contains("http://10.0.0.1:2379"), "{error}");
     }
     let error = EtcdStore::connect(["http://127.0.0.1:1"]).await.unwrap_err().to_string();
     assert!(error.contains("127.0.0.1:1") && error.contains("refused"), "{error}");

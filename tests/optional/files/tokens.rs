@@ -31,7 +31,9 @@ async fn a_token_loses_the_white_space_of_its_file_and_keeps_its_quotes() {
         let console = Console::builder().token(saved).serve(&node, "127.0.0.1:0").await.unwrap();
         for (server, path) in [(gateway.address(), "/openapi.json"), (console.address(), "/metrics")] {
             assert_eq!(status(server, path, &format!("Bearer {sent}")).await, 200, "{saved:?} {path}");
-            assert_eq!(status(server, path, "Bearer ab").await, 401);
+            for wrong in ["ab", "abcd", "Abc", "abC"] {
+                assert_eq!(status(server, path, &format!("Bearer {wrong}")).await, 401, "{wrong}");
+            }
         }
         assert_eq!(status(gateway.address(), &format!("/openapi.json?access_token={sent}%0A"), "").await, 200);
     }
@@ -77,6 +79,53 @@ fn the_login_in_a_url_is_not_printed() {
         assert_discreet(format!("{nats:?}"), "server:1", "top-secret");
         let grpc = distributed_actor::GrpcService::new(url, "bank.Bank");
         assert_discreet(format!("{grpc:?}"), "server:1", "top-secret");
+    }
+}
+
+#[tokio::test]
+async fn no_store_or_client_quotes_a_secret_from_any_part_of_its_url() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let server = listener.local_addr().unwrap();
+    tokio::spawn(async move { while listener.accept().await.is_ok() {} });
+    let error = EtcdStore::connect(["http://top-secret@127.0.0.1"]).await.unwrap_err();
+    assert_discreet(error, "`http://***@127.0.0.1` is not the address", "top-secret");
+
+    let node = Node::builder().start().await.unwrap();
+    for rest in [
+        format!("top-secret@{server}"),
+        format!(":top-secret@{server}"),
+        format!("bank:12/top-secret@{server}/v3"),
+        format!("bank:top-secret%40{server}/v3"),
+        format!("{server}?top-secret"),
+        format!("{server}#top-secret"),
+        format!("{server}/#token=top-secret"),
+        "bank:top-secret".into(),
+    ] {
+        for scheme in ["http://", "etcd://", ""] {
+            let error = EtcdStore::connect([format!("{scheme}{rest}")]).await.unwrap_err();
+            assert_discreet(error, "etcd server", "top-secret");
+        }
+        let url = format!("unknown://{rest}");
+        assert_discreet(node.connect(&*url).await.unwrap_err(), "***", "top-secret");
+        let grpc = distributed_actor::GrpcService::new(&url, "bank.Bank");
+        let nats = transport_nats::NatsTransport::new().cluster([&*url]);
+        assert_discreet(
+            format!("{grpc:?} {nats:?} {:?}", url.parse::<actor_transport::Address>()),
+            "***",
+            "top-secret",
+        );
+    }
+    let port = server.port();
+    for rest in [
+        format!("top-secret@{server}/bank?"),
+        format!("bank:12/top-secret@{server}/bank?"),
+        format!("database#top-secret/bank?hostaddr=127.0.0.1&port={port}&"),
+        format!("bank%3Atop-secret%40database/bank?hostaddr=127.0.0.1&port={port}&"),
+    ] {
+        for mode in ["disable", "require"] {
+            let error = PostgresStore::connect(&format!("postgres://{rest}sslmode={mode}")).await.unwrap_err();
+            assert_discreet(error, "", "top-secret");
+        }
     }
 }
 

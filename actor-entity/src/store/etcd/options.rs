@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, path::PathBuf};
 
-use actor_wire::input::{stray_characters, unquote};
+use actor_wire::input::{stray_characters, unquote, without_secrets};
 use percent_encoding::percent_decode_str;
 
 use crate::{
@@ -176,26 +176,6 @@ fn is_authority(text: &str) -> bool {
     let is_host =
         |host: &str| !host.is_empty() && !host.contains(['/', ' ', '?', '#']) && (!host.contains(':') || is_ipv6(host));
     text.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok())
-}
-
-/// Returns an invalid URL for an error message, with `***` in place of each part that may be a password.
-fn without_secrets(url: &str) -> String {
-    let scheme = url.split_once("://").filter(|(scheme, _)| scheme.chars().all(|letter| letter.is_ascii_alphabetic()));
-    let (scheme, rest) = url.split_at(scheme.map_or(0, |(scheme, _)| scheme.len() + 3));
-    let (user, rest) = match rest.rsplit_once('@') {
-        Some((user, _)) if user.contains('?') => return format!("{scheme}***"),
-        Some((user, rest)) => {
-            (user.split_once(':').map_or(format!("{user}@"), |(name, _)| format!("{name}:***@")), rest)
-        }
-        None => (String::new(), rest),
-    };
-    let (address, query) = rest.split_once('?').map_or((rest, ""), |(address, _)| (address, "?***"));
-    match address.split_once(':') {
-        Some((host, _)) if !is_authority(address) => {
-            format!("{scheme}{user}{host}:***")
-        }
-        _ => format!("{scheme}{user}{address}{query}"),
-    }
 }
 
 impl fmt::Debug for User {

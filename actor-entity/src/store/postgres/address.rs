@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, fmt::Write, net::IpAddr, path::PathBuf, time::Duration};
 
-use actor_wire::input::stray_characters;
+use actor_wire::input::{stray_characters, without_secrets};
 use tokio_postgres::Config;
 
 use super::parameters::{Parameters, bad, parameters_of};
@@ -145,7 +145,8 @@ fn hosts(names: &[String], ips: &[IpAddr], ports: &[u16], may_show: bool) -> Res
         let port = ports.get(number).or(ports.first()).copied().unwrap_or(PORT);
         let name = names.get(number).filter(|name| !name.is_empty()).cloned().or(ip.map(|ip| ip.to_string()));
         let name = name.ok_or_else(|| bad("`host` is missing"))?;
-        let label = if may_show { format!("{name} port {port}") } else { format!("host {}", number + 1) };
+        let shown = without_secrets(&name);
+        let label = if may_show { format!("{shown} port {port}") } else { format!("host {}", number + 1) };
         Ok(PostgresHost { name, ip, port, label })
     };
     (0..count.max(1)).map(host).collect()
