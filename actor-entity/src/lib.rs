@@ -39,10 +39,7 @@ pub use self::{
         listing::{OpenPost, PostStage},
     },
     live::subscribers::{Progress, Watch},
-    operations::{
-        copy::copy_store,
-        downgrade::{Downgraded, downgrade_store},
-    },
+    operations::copy::copy_store,
     record::kind::{former_kind_of, kind_of},
     store::{
         Change, Claim, Claimed, DuePage, EntityId, EntryPage, EntryStore, Epoch, Inventory, Record, Saved, StateStore,

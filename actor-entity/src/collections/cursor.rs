@@ -1,8 +1,8 @@
 //! Places in a log.
 //!
 //! The text of a cursor is the id of its log in 16 hex digits, a dash, and its position. A cursor also has a *mark*:
-//! random bits that show whether a restore has lost its line. Version 0.1.1 has to read the text, so the mark has no
-//! field there, and is hidden in the spelling. Its low 16 bits say which digits of the id are capitals, and the others
+//! random bits that show whether a restore has lost its line. Programs store cursors, so the text has no field for
+//! the mark, which is hidden in the spelling. Its low 16 bits say which digits of the id are capitals, and the others
 //! how many zeros stand before the position.
 
 use std::{
@@ -14,7 +14,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use super::scope::random;
 
-/// The most bits of a mark that are spelled as zeros. Only the ids of version 0.1.1 need some, because they have numerals.
+/// The most bits of a mark that are spelled as zeros. Only logs that version 0.1.1 has stored need some, because their ids have numerals.
 const ZERO_BITS_MAX: u32 = 6;
 
 /// A place in a [`Log`](crate::Log): behind one of its lines, or at its start.

@@ -9,7 +9,7 @@
 //!
 //! A *run* is the lines that a log gets between a load and an unload. Each run has an entry, too. Its key is the
 //! number, 8 bytes `ff` and the run's start, and its value is the mark (4 bytes). If a line or a value contains logs, a
-//! note for them follows the record of the line or of the key, if that has version 1. Version 0.1.1 ignores both: see
+//! note for them follows the record of the line or of the key, if that has version 1. Version 0.1.1 stores neither: see
 //! `lineage.rs` and `plain.rs`.
 
 use bytes::Bytes;

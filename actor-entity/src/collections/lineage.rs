@@ -74,7 +74,7 @@ impl Lineage {
             return Err(CursorError::OtherLog);
         }
         let count = cursor.position.checked_sub(self.first).ok_or(CursorError::Truncated)?;
-        // A cursor that has passed through version 0.1.1 has no mark.
+        // A cursor that version 0.1.1 has stored has no mark.
         if cursor.mark != 0 && cursor != self.cursor(cursor.position) {
             return Err(CursorError::OtherLog);
         }

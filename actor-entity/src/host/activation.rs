@@ -223,7 +223,6 @@ impl<S: ActorSystem> Activation<S> {
                 let before = unsaved.ledger.take();
                 let is_first = before.is_none();
                 let mut open = before.unwrap_or_else(|| OpenLedger::new(Ledger::default(), None, rules));
-                open.set_may_be_long(rules.may_be_long);
                 // A new ledger has no state yet, so it has to write this one even if it is unchanged.
                 let updated = open.update(&self.id, update, is_other || is_first, (epoch, stamp_of));
                 // An update that fails changes nothing, so it must not leave a new, empty ledger behind.

@@ -130,7 +130,7 @@ impl<S: ActorSystem> HostCore<S> {
         }
         let record = record.unwrap_or_else(|| Record::deleted(&[], None));
         let (mut ledger, mut state) = Ledger::split(record.clone())?;
-        let rules = self.latest_rules();
+        let rules = self.rules();
         let has_expired = ledger.as_ref().is_some_and(|ledger| rules.has_expired(ledger));
         let failed = lock(&self.failed).remove(id);
         let mut entries = Vec::new();
@@ -245,11 +245,7 @@ impl<S: ActorSystem> Entity<S> {
     /// Sends the posts that are due, and saves what has changed in the ledger.
     fn tend(&self, activation: &Arc<Activation<S>>) {
         let courier = &self.host.courier;
-        let may_be_long = self.host.rules().may_be_long;
-        activation.change_ledger(|open, epoch| {
-            open.set_may_be_long(may_be_long);
-            open.tend(epoch, &|to| courier.stamp_of(to));
-        });
+        activation.change_ledger(|open, epoch| open.tend(epoch, &|to| courier.stamp_of(to)));
         if activation.flush() {
             self.host.committer().save(activation.clone());
         }
@@ -427,11 +423,6 @@ impl<S: ActorSystem> Entity<S> {
             if let Some(watchers) = self.host.committer().watched.get(self.id.key()) {
                 let row = RowMark { epoch: activation.epoch(), has_state: activation.has_state() };
                 watchers.unloaded(row, activation.is_lost());
-            }
-            // The next owner may be a former version that has joined just now.
-            if activation.with_ledger(|open| open.ledger.is_long()) == Some(true) {
-                let may_be_long = self.host.latest_rules().may_be_long;
-                activation.with_ledger(|open| open.set_may_be_long(may_be_long));
             }
             if activation.flush() {
                 self.host.committer().save(activation.clone());

@@ -45,7 +45,6 @@ use crate::{
         options::Settings,
     },
     ledger::{
-        former_hosts::FormerHosts,
         open_ledger::Rules,
         posts::{courier::Courier, receive::receive},
         reminders::Alarm,
@@ -71,7 +70,6 @@ pub(crate) struct HostCore<S: ActorSystem> {
     pub(crate) ty: Box<dyn EntityType<S>>,
     pub(crate) settings: Settings,
     rules: Rules,
-    former_hosts: FormerHosts,
     placement: Arc<dyn Placement>,
     pub(crate) context: DecodeContext,
     pub(crate) courier: Arc<Courier<S>>,
@@ -120,7 +118,7 @@ impl<S: ActorSystem> HostCore<S> {
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let lifetime = settings.expire_after.map(milliseconds);
         let clock_ahead = milliseconds(settings.clock_ahead);
-        let rules = Rules { lifetime, has_entry_store: committer.has_entries(), may_be_long: false, clock_ahead };
+        let rules = Rules { lifetime, has_entry_store: committer.has_entries(), clock_ahead };
         let store_watch = StoreProbe::new(&committer, placement.clone(), kind.into());
         // A store of this process alone does not go away by itself.
         if is_shared {
@@ -142,7 +140,6 @@ impl<S: ActorSystem> HostCore<S> {
             ty,
             settings,
             rules,
-            former_hosts: FormerHosts::new(),
             placement,
             committer,
             gates: Gates::default(),
@@ -219,15 +216,7 @@ impl<S: ActorSystem> HostCore<S> {
     /// add their table while the node runs, and other nodes then use it.
     pub(crate) fn rules(&self) -> Rules {
         let has_entry_store = self.rules.has_entry_store || self.committer.has_entries();
-        Rules { has_entry_store, may_be_long: has_entry_store && !self.former_hosts.are_near(), ..self.rules }
-    }
-
-    /// Returns the [`rules`](Self::rules), after checking again for members of version 0.1.1. An entity may move to
-    /// such a member, which reads a ledger only from its row. So no ledger may then be *long*, with entries outside the
-    /// row.
-    pub(crate) fn latest_rules(&self) -> Rules {
-        self.former_hosts.note(self.placement.has_former_hosts(&self.kind));
-        self.rules()
+        Rules { has_entry_store, ..self.rules }
     }
 
     pub(crate) fn alarm(&self) -> &Arc<Alarm> {
@@ -405,25 +394,8 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
     fn rebalance(&self) {
         self.alarm().doubt();
         let entities: Vec<_> = lock(&self.known).values().filter_map(|known| known.entity.upgrade()).collect();
-        let may_be_long = self.latest_rules().may_be_long;
         for entity in entities {
-            // If ledgers may no longer be long, a loaded one is saved again, inside its row.
-            if let Some(activation) = entity.activation()
-                && activation.change_ledger(|open, _| open.set_may_be_long(may_be_long)).is_some()
-                && !may_be_long
-                && activation.flush()
-            {
-                self.committer.save(activation);
-            }
             entity.rebalance();
-        }
-        // A member of version 0.1.1 has joined, so the long ledgers in the store have to move back into their rows,
-        // too.
-        if self.former_hosts.take_return()
-            && self.rules().has_entry_store
-            && let Some(me) = self.me.upgrade()
-        {
-            me.shorten_ledgers();
         }
     }
 

@@ -38,14 +38,6 @@ pub trait Placement: Send + Sync + 'static {
         true
     }
 
-    /// Returns `true` if a member of version 0.1.1 or before hosts the kind. It cannot read posts and results that are
-    /// stored as entries.
-    #[doc(hidden)]
-    fn has_former_hosts(&self, kind: &str) -> bool {
-        let _ = kind;
-        false
-    }
-
     /// Returns why this node must not load the entity, or `None` if it may.
     fn refusal(&self, id: &EntityId) -> Option<String>;
 

@@ -26,10 +26,9 @@
 //!
 //! Its posts, marks, signatures and results are [entries](journal) of the store, so that a change writes only its own. The
 //! record has `05` in place of `03`, and these fields: the number of the entries, a random number that changes with them,
-//! the count of confirmations, the expiry, the tables and the reminder. Version 0.1.1 refuses such a record. So the ledger
-//! stays in the row while [such a host](former_hosts) is near, and in a store without entries.
+//! the count of confirmations, the expiry, the tables and the reminder. In a store without entries, the ledger
+//! stays in the row.
 
-pub(crate) mod former_hosts;
 pub(crate) mod journal;
 pub(crate) mod open_ledger;
 pub(crate) mod posts;
@@ -231,18 +230,18 @@ impl Ledger {
     /// Returns the record of a whole row, and adds the edits of the ledger's entries to those of the collections.
     ///
     /// `lifetime` is how long the host keeps an entity that does not change. The ledger becomes long or short by its
-    /// size. Unless `may_be_long` is set, it is always short.
+    /// size. In a store without entries, it is always short.
     pub(crate) fn write(
         &mut self,
         state: Option<&Record>,
         lifetime: Option<u64>,
-        may_be_long: bool,
+        has_entry_store: bool,
         edits: &mut Vec<Edit>,
     ) -> Record {
         let was_long = self.is_long();
         let before = edits.len();
         let bytes_max = if was_long { RETURNING_BYTES_MAX } else { SHORT_BYTES_MAX };
-        let is_long = may_be_long && self.weighs_more_than(bytes_max);
+        let is_long = has_entry_store && self.weighs_more_than(bytes_max);
         if was_long {
             // An edit that clears the collections must not remove the ledger's entries with them.
             for edit in edits.iter_mut() {

@@ -73,8 +73,6 @@ pub(crate) struct Rules {
     pub(crate) lifetime: Option<u64>,
     /// `false` if entries have to be kept inside the record.
     pub(crate) has_entry_store: bool,
-    /// `false` if the whole ledger has to be kept inside the record.
-    pub(crate) may_be_long: bool,
     /// By how many milliseconds the host's clock is ahead of the calendar.
     pub(crate) clock_ahead: u64,
 }
@@ -176,7 +174,7 @@ impl OpenLedger {
             if let Some(signature) = result.signature.take() {
                 self.ledger.signatures.add_for_result(signature);
             }
-            let bytes_max = if self.rules.may_be_long { RESULT_BYTES_MAX } else { ROW_RESULT_BYTES_MAX };
+            let bytes_max = if self.rules.has_entry_store { RESULT_BYTES_MAX } else { ROW_RESULT_BYTES_MAX };
             self.ledger.results.add(*result, bytes_max);
         }
         let has_changed = match state {
@@ -303,14 +301,6 @@ impl OpenLedger {
         self.confirmed_at = Instant::now();
     }
 
-    /// Sets whether the ledger may have entries. If it must no longer, it has to be written again.
-    pub(crate) fn set_may_be_long(&mut self, may_be_long: bool) {
-        self.rules.may_be_long = may_be_long && self.rules.has_entry_store;
-        if self.ledger.is_long() && !may_be_long {
-            self.revision += 1;
-        }
-    }
-
     /// Has the row written again, and returns that revision.
     pub(crate) fn rewrite(&mut self) -> u64 {
         self.revision += 1;
@@ -425,7 +415,7 @@ impl OpenLedger {
         self.taken_at = self.rules.now();
         self.ledger.marks.tend(self.state.is_some(), self.taken_at);
         let state = self.state.as_ref();
-        let Rules { lifetime, may_be_long, .. } = self.rules;
+        let Rules { lifetime, has_entry_store, .. } = self.rules;
         let mut edits = std::mem::take(&mut self.edits);
         let before = self.ledger.stored_entries();
         // If a new state follows an expired one in the same commit, only this shows the store that it has data to erase.
@@ -433,7 +423,7 @@ impl OpenLedger {
         if hides_deletion && self.rules.has_entry_store && edits.first() != Some(&Edit::Clear) {
             edits.insert(0, Edit::Clear);
         }
-        let record = self.ledger.write(state, lifetime, may_be_long, &mut edits);
+        let record = self.ledger.write(state, lifetime, has_entry_store, &mut edits);
         let mut removed = std::mem::take(&mut self.removed);
         if !self.ledger.is_long() {
             removed += before;

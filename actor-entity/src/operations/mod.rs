@@ -5,13 +5,11 @@
 
 mod collections;
 pub(crate) mod copy;
-pub(crate) mod downgrade;
 mod due_times;
 mod export;
 mod exported_posts;
 mod posts;
 mod rows;
-mod way_back;
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -223,9 +221,9 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
         let committer = self.host.committer();
         let actor = self.id.to_string().into();
         let mut edits = self.stage(edits).await.map_err(|error| storage_error(&self.id, &error.to_string()))?;
-        let rules = self.host.latest_rules();
+        let rules = self.host.rules();
         ledger.marks.tend(state.is_some(), rules.now());
-        let record = ledger.write(state.as_ref(), rules.lifetime, rules.may_be_long, &mut edits);
+        let record = ledger.write(state.as_ref(), rules.lifetime, rules.has_entry_store, &mut edits);
         // `removed` lengthens the write's time limit. It also counts the new record's entries, because a failed import
         // may have left as many.
         let removed = self.record.iter().chain([&record]).map(|record| Marker::entries_in(&record.bytes)).sum();

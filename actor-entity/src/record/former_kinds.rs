@@ -1,16 +1,15 @@
-//! Finds states that version 0.1.0 has stored under another kind, and keeps them readable for it.
+//! Moves states that are stored under a former kind into the entity's own row.
 //!
-//! That version leaves the arguments out of the kind of a generic type, and uses the whole path of a type without
-//! methods of its own. An entity of such a type has a second row, under the former kind. Its owner claims both rows and
-//! writes each change to both, so nodes of both versions fence each other, and a program can be rolled back.
+//! Version 0.1.0 leaves the arguments out of the kind of a generic type, and uses the whole path of a type without methods
+//! of its own. Versions 0.1.1 to 0.1.7 keep a copy of the entity under that kind, which ends with a mark. So a state without
+//! the mark is the latest one.
 //!
-//! A copy in a former row ends with a mark, which version 0.1.0 ignores and does not write. So a state without the mark
-//! is the latest one, and is imported when its entity is claimed.
+//! A claim imports the former row, and then deletes it. No row that a deleted entity could come back from may remain.
 
 use std::{
     any::type_name,
-    collections::{HashMap, HashSet},
-    sync::{Arc, Mutex, MutexGuard, OnceLock},
+    collections::HashSet,
+    sync::{Arc, OnceLock},
 };
 
 use actor_core::{__macro::implements_protocols, BoxFuture, DistributedActor, NodeId};
@@ -18,40 +17,38 @@ use bytes::Bytes;
 
 use crate::{
     Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch, Inventory, KeyRange,
-    Record, Saved, StateStore, StoreError, VacantPage, host::options::Settings, kind_of,
+    Record, Saved, StateStore, StoreError, VacantPage, former_kind_of, host::options::Settings, kind_of,
 };
 
 /// The end of a copy. The kind of its original stands before it, behind a zero byte.
 const MARK: &[u8] = b"\0copy of an entity";
 
 impl<A: DistributedActor> Entities<A> {
-    /// Also finds the states under the [`former`](crate::former_kind_of) kind, and those that were stored before the
-    /// type had methods of its own.
+    /// Also finds the states under the [former kind](crate::former_kind_of), and those that were stored before the type had
+    /// methods of its own. `inherited` is that kind, unless its states go to another instance of a generic type.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_former_kind(mut self, former: Option<&'static str>) -> Self {
-        let kind = kind_of::<A>();
-        let path = type_name::<A>();
-        add_former_kinds(&mut self.settings, kind, former, implements_protocols::<A>().then_some(path));
+    pub fn with_former_kind(mut self, inherited: Option<&'static str>) -> Self {
+        let role = if inherited.is_some() { Role::Heir } else { Role::OtherInstance };
+        let former = former_kind_of::<A>().map(|kind| Former { kind, role });
+        let path = if implements_protocols::<A>() { Some(type_name::<A>()) } else { None };
+        add_former_kinds(&mut self.settings, kind_of::<A>(), former, path);
         self
     }
 }
 
 /// Wraps the store of a type that has former kinds. `path` is set for a type that has the methods of protocols.
-fn add_former_kinds(
-    settings: &mut Settings,
-    kind: &'static str,
-    former: Option<&'static str>,
-    path: Option<&'static str>,
-) {
-    let mut formers = Vec::from_iter(former.map(|kind| Former { kind, gets_copies: true }));
-    let path = path.filter(|path| former != Some(*path) && kind != *path);
-    formers.extend(path.map(|kind| Former { kind, gets_copies: false }));
+fn add_former_kinds(settings: &mut Settings, kind: &'static str, former: Option<Former>, path: Option<&'static str>) {
+    let mut formers = Vec::from_iter(former);
+    if let Some(path) = path
+        && path != kind
+        && formers.iter().all(|former| former.kind != path)
+    {
+        formers.push(Former { kind: path, role: Role::Grown });
+    }
     settings.former_kinds = formers.iter().map(|former| former.kind).collect();
     if !formers.is_empty() {
-        let wrap = |store| {
-            Arc::new(FormerKinds { store, kind, formers, owner: OnceLock::new(), copies: Mutex::default() }) as _
-        };
+        let wrap = |store| Arc::new(FormerKinds { store, kind, formers, owner: OnceLock::new() }) as _;
         settings.store = settings.store.take().map(wrap);
     }
 }
@@ -63,14 +60,35 @@ struct FormerKinds {
     formers: Vec<Former>,
     /// This node, once it has claimed an entity.
     owner: OnceLock<NodeId>,
-    /// For each entity that this node owns in that epoch, the row that gets copies, and the epoch of that row.
-    copies: Mutex<HashMap<(EntityId, Epoch), (EntityId, Epoch)>>,
 }
 
 struct Former {
     kind: &'static str,
-    /// `false` for a row that is read only if the entity has no state yet.
-    gets_copies: bool,
+    role: Role,
+}
+
+/// How a type is related to the rows of a former kind.
+#[derive(Clone, Copy, PartialEq)]
+enum Role {
+    /// The type was stored there. A state without a mark replaces the entity's own, so each claim reads the row.
+    Heir,
+    /// The type was stored there before it had methods of its own. A state counts only if the entity has none.
+    Grown,
+    /// The states are those of another instance of the generic type. Only a copy may be this type's, from a program that
+    /// has added the instances in another order.
+    OtherInstance,
+}
+
+impl Role {
+    /// Returns `true` if the former row matters to an entity that was claimed with this record.
+    fn is_read_with(self, record: Option<&Record>) -> bool {
+        match self {
+            Self::Heir => true,
+            // The former row may have the due time, too.
+            Self::Grown => record.is_none_or(|record| record.remind_at.is_some()),
+            Self::OtherInstance => false,
+        }
+    }
 }
 
 /// An entity that was just claimed.
@@ -87,46 +105,61 @@ impl FormerKinds {
         let rows = self.take_over(owner, ids).await?;
         let mut imports = Vec::new();
         let mut updates = Vec::new();
-        let mut kept = Vec::new();
-        let mut unneeded = Vec::new();
-        for (entity, (id, epoch, stored)) in entities.into_iter().zip(rows) {
-            let stored = stored.filter(|record| !record.is_vacant());
-            let (state, original) = stored.clone().map(without_mark).unzip();
-            let original = original.flatten();
-            // All instances of a generic type have the same former kind.
-            let is_own = original.as_ref().is_none_or(|original| original == self.kind.as_bytes());
-            if is_own && let (Some(state), Some(mut record)) = (state, stored.clone()) {
-                // Import if the entity has no state, or if version 0.1.0 has written last, which leaves no mark.
-                if entity.record.is_none() || (former.gets_copies && original.is_none()) {
-                    record = self.marked(&state);
-                    imports.push(Change { id: entity.id.clone(), epoch: entity.epoch, record: state.clone() });
-                    *entity.record = Some(state);
-                }
-                // Without copies, the row would stay due forever.
-                if !former.gets_copies {
-                    record.remind_at = None;
-                }
-                if stored.as_ref() != Some(&record) {
-                    updates.push(Change { id: id.clone(), epoch, record });
-                }
+        for (entity, (id, epoch, stored)) in entities.into_iter().zip(&rows) {
+            let Some(stored) = stored.as_ref().filter(|record| !record.is_vacant()) else { continue };
+            let (state, original) = without_mark(stored.clone());
+            let is_own = self.owns(former, original.as_deref());
+            let is_latest = entity.record.is_none() || (former.role == Role::Heir && original.is_none());
+            if is_own && is_latest {
+                imports.push(Change { id: entity.id.clone(), epoch: entity.epoch, record: state.clone() });
+                *entity.record = Some(state);
             }
-            if is_own && former.gets_copies {
-                kept.push(((entity.id.clone(), entity.epoch), (id, epoch)));
+            let record = if is_own && (is_latest || original.is_some()) {
+                Record::deleted(&[], None)
             } else {
-                unneeded.push((id, epoch));
+                // The row stays, and would be due forever.
+                Record { remind_at: None, ..stored.clone() }
+            };
+            if record != *stored {
+                updates.push(Change { id: id.clone(), epoch: *epoch, record });
             }
         }
-        // In this order: a row with the mark is not imported again.
-        for changes in [imports, updates] {
-            if !changes.is_empty() && self.store.save(changes).await?.contains(&Saved::Fenced) {
-                return Err(self.contested());
+        // In this order, so that a crash loses no state.
+        self.write(imports).await?;
+        self.write(updates).await?;
+        self.store.release(rows.into_iter().map(|(id, epoch, _)| (id, epoch)).collect()).await
+    }
+
+    /// Removes the former rows of deleted entities, as far as their claims have not. They would be imported again.
+    async fn remove_former_rows(&self, changes: Vec<&Change>) -> Result<(), StoreError> {
+        let Some(owner) = self.owner.get() else { return Ok(()) };
+        for former in self.formers.iter().filter(|former| former.role != Role::Heir) {
+            let deleted =
+                changes.iter().filter(|change| change.id.kind() == self.kind && change.record.as_deleted().is_some());
+            let ids: Vec<_> = deleted.map(|change| EntityId::new(former.kind, change.id.key())).collect();
+            if ids.is_empty() {
+                continue;
             }
+            let mut removals = Vec::new();
+            let mut held = Vec::new();
+            for (id, epoch, stored) in self.take_over(*owner, ids).await? {
+                if stored.is_some_and(|stored| self.owns(former, without_mark(stored).1.as_deref())) {
+                    removals.push(Change { id: id.clone(), epoch, record: Record::deleted(&[], None) });
+                }
+                held.push((id, epoch));
+            }
+            self.write(removals).await?;
+            self.store.release(held).await?;
         }
-        if !unneeded.is_empty() {
-            self.store.release(unneeded).await?;
-        }
-        self.copies().extend(kept);
         Ok(())
+    }
+
+    /// Returns `true` if a former row belongs to this type. `original` is the kind that its mark names, if it has one.
+    fn owns(&self, former: &Former, original: Option<&[u8]>) -> bool {
+        match original {
+            Some(kind) => kind == self.kind.as_bytes(),
+            None => former.role != Role::OtherInstance,
+        }
     }
 
     /// Claims rows, whichever node owns them. Returns the id, the epoch and the state of each.
@@ -157,39 +190,14 @@ impl FormerKinds {
         Ok(rows)
     }
 
-    /// Removes the rows from which deleted entities were imported. Otherwise they would be imported again.
-    async fn remove_originals<'a>(&self, changes: impl Iterator<Item = &'a Change>) -> Result<(), StoreError> {
-        let deleted = changes.filter(|change| change.id.kind() == self.kind && change.record.as_deleted().is_some());
-        let formers = || self.formers.iter().filter(|former| !former.gets_copies);
-        let ids = deleted.flat_map(|change| formers().map(|former| EntityId::new(former.kind, change.id.key())));
-        let ids: Vec<_> = ids.collect();
-        if ids.is_empty() {
-            return Ok(());
-        }
-        let Some(owner) = self.owner.get() else { return Ok(()) };
-        let rows = self.take_over(*owner, ids).await?;
-        let removals = rows.iter().filter(|(.., record)| record.is_some());
-        let removals =
-            removals.map(|(id, epoch, _)| Change { id: id.clone(), epoch: *epoch, record: Record::deleted(&[], None) });
-        let removals: Vec<_> = removals.collect();
-        if !removals.is_empty() && self.store.save(removals).await?.contains(&Saved::Fenced) {
-            return Err(self.contested());
-        }
-        self.store.release(rows.into_iter().map(|(id, epoch, _)| (id, epoch)).collect()).await
-    }
-
     fn inner_entries(&self) -> Result<&dyn EntryStore, StoreError> {
         self.store.entries().ok_or_else(|| StoreError::new("the store has no entries"))
     }
 
-    /// Saves changes, and writes the result of each into `results`, at the index that `places` has for it.
-    async fn save_at(&self, changes: Vec<Change>, places: &[usize], results: &mut [Saved]) -> Result<(), StoreError> {
-        let saved = if changes.is_empty() { Vec::new() } else { self.store.save(changes).await? };
-        if saved.len() != places.len() {
-            return Err(StoreError::new("the store has not answered for each change"));
-        }
-        for (place, saved) in places.iter().zip(saved) {
-            results[*place] = saved;
+    /// Saves changes, and fails if one of them is fenced.
+    async fn write(&self, changes: Vec<Change>) -> Result<(), StoreError> {
+        if !changes.is_empty() && self.store.save(changes).await?.contains(&Saved::Fenced) {
+            return Err(self.contested());
         }
         Ok(())
     }
@@ -198,24 +206,17 @@ impl FormerKinds {
         StoreError::new(format_args!("another node has claimed a state of `{}` under its former name", self.kind))
     }
 
-    /// Returns the copy of a record. A vacant one gets no mark, so that its row is removed.
-    fn marked(&self, record: &Record) -> Record {
-        if record.is_vacant() {
-            return record.clone();
-        }
-        Record { bytes: [&record.bytes, &[0][..], self.kind.as_bytes(), MARK].concat().into(), ..*record }
+    /// Returns the former kinds that may have states of this type.
+    fn inherited(&self) -> impl Iterator<Item = &Former> {
+        self.formers.iter().filter(|former| former.role != Role::OtherInstance)
     }
 
     /// Returns the ids with the current kind in place of a former one, each once.
     fn renamed(&self, ids: Vec<EntityId>) -> Vec<EntityId> {
-        let is_former = |id: &EntityId| self.formers.iter().any(|former| former.kind == id.kind());
+        let is_former = |id: &EntityId| self.inherited().any(|former| former.kind == id.kind());
         let mut seen = HashSet::new();
         let ids = ids.into_iter().map(|id| if is_former(&id) { EntityId::new(self.kind, id.key()) } else { id });
         ids.filter(|id| seen.insert(id.clone())).collect()
-    }
-
-    fn copies(&self) -> MutexGuard<'_, HashMap<(EntityId, Epoch), (EntityId, Epoch)>> {
-        actor_wire::lock(&self.copies)
     }
 }
 
@@ -236,11 +237,9 @@ impl StateStore for FormerKinds {
             for former in &self.formers {
                 let mut entities = Vec::new();
                 for (Claim { id, .. }, claimed) in claims.iter().zip(&mut results) {
-                    // A former row without copies matters only if the entity has no state yet, or has a due time.
-                    // `import` then clears the due time that the former row may still have.
                     if let Claimed::Won { epoch, record } = claimed
                         && id.kind() == self.kind
-                        && (former.gets_copies || record.as_ref().is_none_or(|record| record.remind_at.is_some()))
+                        && former.role.is_read_with(record.as_ref())
                     {
                         entities.push(Won { id, epoch: *epoch, record });
                     }
@@ -255,33 +254,13 @@ impl StateStore for FormerKinds {
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
-            self.remove_originals(changes.iter()).await?;
-            let mut places = Vec::new();
-            let mut copies = Vec::new();
-            for (place, change) in changes.iter().enumerate() {
-                if let Some((id, epoch)) = self.copies().get(&(change.id.clone(), change.epoch)).cloned() {
-                    places.push(place);
-                    copies.push(Change { id, epoch, record: self.marked(&change.record) });
-                }
-            }
-            // The copies come first: a change whose copy is fenced must not be written at all.
-            let mut results = vec![Saved::Written; changes.len()];
-            self.save_at(copies, &places, &mut results).await?;
-            let unfenced = changes.into_iter().enumerate().filter(|(place, _)| results[*place] == Saved::Written);
-            let (places, changes): (Vec<_>, Vec<_>) = unfenced.unzip();
-            self.save_at(changes, &places, &mut results).await?;
-            Ok(results)
+            self.remove_former_rows(changes.iter().collect()).await?;
+            self.store.save(changes).await
         })
     }
 
     fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
-        let copies: Vec<_> = held.iter().filter_map(|held| self.copies().remove(held)).collect();
-        Box::pin(async move {
-            if !copies.is_empty() {
-                self.store.release(copies).await?;
-            }
-            self.store.release(held).await
-        })
+        self.store.release(held)
     }
 
     fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
@@ -297,7 +276,7 @@ impl StateStore for FormerKinds {
         limit: usize,
     ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
         Box::pin(async move {
-            let kinds: Vec<_> = [kind].into_iter().chain(self.formers.iter().map(|former| former.kind)).collect();
+            let kinds: Vec<_> = [kind].into_iter().chain(self.inherited().map(|former| former.kind)).collect();
             let first = after.as_ref().and_then(|(_, id)| kinds.iter().position(|kind| *kind == id.kind()));
             let mut ids = Vec::new();
             for kind in kinds.into_iter().skip(first.unwrap_or(0)) {
@@ -315,7 +294,7 @@ impl StateStore for FormerKinds {
     fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
         Box::pin(async move {
             let mut ids = self.store.keys(range.clone(), limit).await?;
-            for former in self.formers.iter().filter(|former| !former.gets_copies || !self.kind.contains('<')) {
+            for former in self.inherited().filter(|former| former.role == Role::Grown || !self.kind.contains('<')) {
                 ids.extend(self.store.keys(KeyRange { kind: former.kind.into(), ..range.clone() }, limit).await?);
             }
             let mut ids = self.renamed(ids);
@@ -329,10 +308,8 @@ impl StateStore for FormerKinds {
         self.store.vacant(kind, after)
     }
 
-    /// Hides the store's entries if there are copies, because a copy has to contain the whole state.
     fn entries(&self) -> Option<&dyn EntryStore> {
-        let has_copies = self.formers.iter().any(|former| former.gets_copies);
-        if self.store.entries().is_some() && !has_copies { Some(self) } else { None }
+        if self.store.entries().is_some() { Some(self) } else { None }
     }
 
     fn inventory(&self) -> Option<&dyn Inventory> {
@@ -351,7 +328,7 @@ impl StateStore for FormerKinds {
 impl EntryStore for FormerKinds {
     fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
-            self.remove_originals(changes.iter().map(|(change, _)| change)).await?;
+            self.remove_former_rows(changes.iter().map(|(change, _)| change).collect()).await?;
             self.inner_entries()?.save_with(changes).await
         })
     }

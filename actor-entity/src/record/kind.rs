@@ -26,10 +26,8 @@ pub fn kind_of<A: DistributedActor>() -> &'static str {
     composed.entry(TypeId::of::<A>()).or_insert_with(|| type_names::entity_kind(type_name::<A>(), name).leak())
 }
 
-/// Returns the kind that version 0.1.0 gives `A`, if that is another one: for generic types, and for types without
-/// methods of their own.
-///
-/// Nodes of that version ask for the type by this kind, so a host answers to it, too.
+/// Returns the kind under which version 0.1.0 has stored `A`, if that is another one: for generic types, and for types
+/// without methods of their own.
 #[doc(hidden)]
 #[must_use]
 pub fn former_kind_of<A: DistributedActor>() -> Option<&'static str> {

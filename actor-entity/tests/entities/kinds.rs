@@ -4,11 +4,13 @@ use std::{any::type_name, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, CallError, Context, MemoryStore, Node, NodeId, distributed_actor,
+    ActorRef, Context, Log, MemoryStore, Node, NodeId, distributed_actor,
     entities::{Change, Claim, Claimed, EntityId, Epoch, Record, Saved, StateStore},
     system::DistributedActor,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::tripwire::Tripwire;
 
 #[distributed_actor]
 trait Add {
@@ -77,13 +79,49 @@ impl<T: Send + Serialize + DeserializeOwned + 'static> Cell<T> {
     }
 }
 
+#[derive(Default, Serialize, Deserialize)]
+#[serde(bound = "T: Serialize + DeserializeOwned + Send + 'static")]
+struct History<T> {
+    entries: Log<T>,
+}
+
+#[distributed_actor]
+impl<T: Clone + Send + Serialize + DeserializeOwned + 'static> History<T> {
+    #[distributed]
+    fn append(&mut self, entry: T) -> T {
+        self.entries.push(entry.clone());
+        entry
+    }
+}
+
+#[distributed_actor]
+trait Append {
+    fn append(&mut self, entry: String) -> String;
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Notes {
+    entries: Log<String>,
+}
+
+#[distributed_actor]
+impl Notes {}
+
+#[distributed_actor]
+impl Append for Notes {
+    fn append(&mut self, entry: String) -> String {
+        self.entries.push(entry.clone());
+        entry
+    }
+}
+
 /// A record as version 0.1.0 reads and writes it.
 #[derive(Serialize, Deserialize)]
 struct Released {
     state: Cell<u64>,
 }
 
-/// Takes a row over, as a node of version 0.1.0 does.
+/// Takes a row over.
 async fn claim(store: &MemoryStore, kind: &str) -> (EntityId, Epoch, Option<Record>) {
     let id = EntityId::new(kind, "a");
     let mut replaces = None;
@@ -108,6 +146,13 @@ async fn put(store: &MemoryStore, kind: &str, record: Record) {
 async fn write(store: &MemoryStore, kind: &str, value: u64) {
     let bytes = rmp_serde::to_vec_named(&Released { state: Cell { value } }).unwrap().into();
     put(store, kind, Record { bytes, version: 1, remind_at: None }).await;
+}
+
+/// Writes a copy of the entity of the kind `original`, as versions 0.1.1 to 0.1.7 do.
+async fn write_copy(store: &MemoryStore, original: &str, value: u64, remind_at: Option<u64>) {
+    let state = rmp_serde::to_vec_named(&Released { state: Cell { value } }).unwrap();
+    let bytes = [&state[..], b"\0", original.as_bytes(), b"\0copy of an entity"].concat().into();
+    put(store, "Cell", Record { bytes, version: 1, remind_at }).await;
 }
 
 async fn host<A>(store: &MemoryStore) -> Node
@@ -200,42 +245,111 @@ async fn instances_of_a_generic_type_are_entities_of_their_own() {
     assert_eq!(client.entity::<Cell<u16>>("a").replace(300).await.unwrap(), 0);
     assert_eq!(client.entity::<Cell<u8>>("a").replace(8).await.unwrap(), 7);
     assert_eq!(server.entity::<Cell<u16>>("a").replace(301).await.unwrap(), 300);
-    // A node of version 0.1.0 asks by the name without arguments.
-    assert_eq!(client.entity::<released::Cell>("a").swap(9).await.unwrap(), 8);
     server.shutdown().await;
-    assert_eq!((read(&store, "Cell<u8>").await, read(&store, "Cell<u16>").await), (Some(9), Some(301)));
+    assert_eq!((read(&store, "Cell<u8>").await, read(&store, "Cell<u16>").await), (Some(8), Some(301)));
+    assert_eq!(read(&store, "Cell").await, None);
     // Alone, the other instance still keeps to its own states.
     let node = host::<Cell<u16>>(&store).await;
     assert_eq!(node.entity::<Cell<u16>>("a").replace(302).await.unwrap(), 301);
-    assert_eq!(read(&store, "Cell").await, Some(9));
 }
 
-mod released {
-    use distributed_actor::distributed_actor;
-
-    /// Has the kind and the method that version 0.1.0 gives a `Cell<u8>`.
-    pub(super) struct Cell;
-
-    #[distributed_actor]
-    impl Cell {
-        // With its own name as the last part, the name would also be the kind.
-        #[distributed(name = "entities::kinds::Cell::replace")]
-        pub(super) fn swap(&mut self, value: u8) -> u8 {
-            value
+#[tokio::test(start_paused = true)]
+async fn a_former_row_is_imported_only_if_it_is_the_latest_and_is_deleted_unless_it_is_of_another_instance() {
+    // The entity's own row; the kind in the mark of the former row; the state; whether the former row stays.
+    let cases = [
+        (None, None, 2, false),
+        (Some(1), None, 2, false),
+        (None, Some("Cell<u8>"), 2, false),
+        (Some(1), Some("Cell<u8>"), 1, false),
+        (None, Some("Cell<u16>"), 0, true),
+        (Some(1), Some("Cell<u16>"), 1, true),
+    ];
+    for case @ (own, original, state, stays) in cases {
+        let store = MemoryStore::new();
+        if let Some(value) = own {
+            write(&store, "Cell<u8>", value).await;
         }
+        match original {
+            Some(original) => write_copy(&store, original, 2, Some(u64::MAX / 4)).await,
+            None => write(&store, "Cell", 2).await,
+        }
+        for expected in [state, 9] {
+            let node = host::<Cell<u8>>(&store).await;
+            assert_eq!(node.entity::<Cell<u8>>("a").replace(9).await, Ok(expected), "{case:?}");
+            node.shutdown().await;
+        }
+        assert_eq!(read(&store, "Cell").await, stays.then_some(2), "{case:?}");
+        assert!(store.due(u64::MAX, 10).await.unwrap().is_empty(), "{case:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_store_under_different_names_see_and_fence_each_other() {
+async fn a_copy_brings_no_deleted_entity_back_in_any_order_of_the_instances() {
+    for is_first in [true, false] {
+        let store = MemoryStore::new();
+        write(&store, "Cell<u8>", 5).await;
+        write_copy(&store, "Cell<u8>", 5, None).await;
+        let builder = if is_first { Node::builder() } else { Node::builder().entities::<Cell<u16>>(store.clone()) };
+        let node = builder.entities::<Cell<u8>>(store.clone()).start().await.unwrap();
+        assert_eq!(node.delete_entity::<Cell<u8>>("a").await, Ok(true));
+        node.shutdown().await;
+        let node = host::<Cell<u8>>(&store).await;
+        assert_eq!(node.entity::<Cell<u8>>("a").replace(1).await, Ok(0), "first: {is_first}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn deleting_an_entity_leaves_the_former_state_of_another_instance() {
     let store = MemoryStore::new();
-    let node = host::<Cell<u8>>(&store).await;
-    let cell = node.entity::<Cell<u8>>("a");
-    cell.replace(1).await.unwrap();
-    assert_eq!(read(&store, "Cell").await, Some(1));
-    write(&store, "Cell", 2).await;
-    let fenced = cell.replace(3).await;
-    assert!(matches!(fenced, Err(CallError::System(_)) | Ok(2)), "{fenced:?}");
-    assert_eq!(cell.replace(4).await.unwrap(), if fenced.is_ok() { 3 } else { 2 });
-    assert_eq!(read(&store, "Cell").await, Some(4));
+    write(&store, "Cell", 7).await;
+    let builder = Node::builder().entities::<Cell<u8>>(store.clone()).entities::<Cell<u16>>(store.clone());
+    let node = builder.start().await.unwrap();
+    node.entity::<Cell<u16>>("a").replace(300).await.unwrap();
+    assert_eq!(node.delete_entity::<Cell<u16>>("a").await, Ok(true));
+    assert_eq!(node.entity::<Cell<u8>>("a").replace(8).await, Ok(7));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_import_that_fails_at_any_write_loses_no_state() {
+    for (number, is_made) in [(0, false), (0, true), (1, false), (1, true)] {
+        let store = Tripwire::default();
+        let bytes = rmp_serde::to_vec_named(&Released { state: Cell { value: 7 } }).unwrap().into();
+        let id = EntityId::new("Cell", "a");
+        let claims = vec![Claim { id: id.clone(), replaces: None }];
+        let Claimed::Won { epoch, .. } = store.claim(NodeId::from_bits(1), claims).await.unwrap().remove(0) else {
+            panic!("the row has no owner")
+        };
+        store.save(vec![Change { id, epoch, record: Record { bytes, version: 1, remind_at: None } }]).await.unwrap();
+        let node = Node::builder().entities::<Cell<u8>>(store.clone()).start().await.unwrap();
+        store.trip(number, is_made);
+        drop(node.export_entity::<Cell<u8>>("a").await);
+        assert_eq!(store.seen(|seen| seen.trip), None, "the import has not reached write {number}");
+        node.close();
+
+        let node = Node::builder().entities::<Cell<u8>>(store.clone()).start().await.unwrap();
+        assert_eq!(node.entity::<Cell<u8>>("a").replace(8).await, Ok(7));
+        assert!(store.steal("Cell", "a").await.0.is_none());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_entity_with_a_former_kind_writes_only_its_change_and_keeps_its_results() {
+    async fn check(store: &Tripwire, append: impl AsyncFn(u32, String) -> String) {
+        let entry = |key: u32| format!("{key:01000}");
+        for key in 0..400 {
+            append(key, entry(key)).await;
+        }
+        let before = store.seen(|seen| (seen.writes, seen.bytes));
+        append(400, "one more".into()).await;
+        let after = store.seen(|seen| (seen.writes, seen.bytes));
+        assert!(after.0 == before.0 + 1 && after.1 - before.1 < 1000, "{before:?}, {after:?}");
+        assert_eq!(append(0, entry(0)).await, entry(0));
+    }
+    let store = Tripwire::default();
+    let builder = Node::builder().entities::<History<String>>(store.clone()).entities::<Notes>(store.clone());
+    let node = builder.start().await.unwrap();
+    let history = node.entity::<History<String>>("a");
+    check(&store, async |key, entry| history.append(entry).exactly_once().key(key).await.unwrap()).await;
+    let notes = node.entity::<Notes>("a");
+    check(&store, async |key, entry| notes.append(entry).exactly_once().key(key).await.unwrap()).await;
 }

@@ -4,7 +4,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    Limits, MemoryStore, Node, NodeBuilder,
+    Limits, MemoryStore, Node,
     entities::{Edit, EntryStore, StateStore},
 };
 use futures::future::{join_all, try_join_all};
@@ -18,11 +18,6 @@ use crate::{
 };
 
 const SECOND: Duration = Duration::from_secs(1);
-
-/// Makes a member look like one of version 0.1.1. Call it after `entities`.
-pub(crate) fn as_former(builder: NodeBuilder) -> NodeBuilder {
-    builder.label("entities/", "3")
-}
 
 #[tokio::test(start_paused = true)]
 async fn a_change_writes_only_its_own_post_and_all_arrive_after_a_restart() {
@@ -240,51 +235,5 @@ async fn the_state_and_the_other_posts_of_a_sender_whose_entries_are_missing_can
         settled(&store).await;
         let answers = if is_deleted { vec![] } else { [vec![7], vec![1; 49]].concat() };
         assert_eq!((order(&node, "1").answers().await, read(&node, "ben").await.cents), (Ok(answers), 50));
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn posts_and_keys_lie_in_the_row_while_a_member_of_the_former_release_is_near() {
-    let network = Network::seeded(1);
-    let store = Tripwire::default();
-    let faults = Faults::default();
-    let member =
-        |builder: NodeBuilder| builder.join(["sim://node0"]).provide(faults.clone()).entities::<Purse>(store.clone());
-    let node = network.node_with(member).await;
-    let keys = ["a", "b", "c", "d", "e", "f"];
-    let pay = async |round: u32| {
-        for key in keys {
-            purse(&node, key).pay("ben".into(), 30).exactly_once().key(round).await.unwrap();
-        }
-    };
-    let formats = || keys.map(|key| store.record(key).bytes[1]);
-    faults.in_deposit.store(true, Ordering::Relaxed);
-    pay(1).await;
-    assert_eq!(formats(), [5; 6]);
-    let unloaded = purse(&node, "unloaded");
-    let add = async || join_all((0..50).map(|key| unloaded.add(1).exactly_once().key(key))).await;
-    let sums = add().await;
-    node.export_entity::<Purse>("unloaded").await.unwrap();
-    sleep(10 * SECOND).await;
-    assert_eq!(store.record("unloaded").bytes[..2], [0xc1, 5]);
-
-    let former = network.node_with(|builder| as_former(member(builder))).await;
-    node.cluster().wait_until(|view| view.alive() == 2, 60 * SECOND).await.unwrap();
-    sleep(SECOND).await;
-    assert_eq!(formats(), [3; 6]);
-    assert_ne!(store.record("unloaded").bytes[0], 0xc1);
-    assert_eq!(add().await, sums);
-    former.shutdown().await;
-    pay(2).await;
-    assert_eq!(formats(), [3; 6], "it may come back");
-    sleep(301 * SECOND).await;
-    pay(3).await;
-    assert_eq!(formats(), [5; 6]);
-
-    faults.in_deposit.store(false, Ordering::Relaxed);
-    pay(1).await;
-    until("all posts end", async || store.due(1, 1).await.unwrap().is_empty()).await;
-    for key in keys {
-        check_paid(&node, key, "ben", 90).await;
     }
 }

@@ -11,7 +11,6 @@ use distributed_actor::{
 use tokio::time::sleep;
 
 use crate::{
-    post_queues::as_former,
     posts::settled,
     purses::{Faults, Order, Purse, order, purse, read},
     restorable::Restorable,
@@ -29,7 +28,7 @@ fn every_post_takes_effect_once_and_in_order_whatever_fails() {
 }
 
 #[test]
-fn every_post_runs_despite_full_queues_upgrades_and_restores() {
+fn every_post_runs_despite_full_queues_and_restores() {
     for_seeds(4, run_for_years);
 }
 
@@ -121,20 +120,17 @@ async fn run_for_years(seed: u64) {
     let store = Restorable::default();
     let is_whole = seed.is_multiple_of(2);
     let idle = Duration::from_millis([500, 60_000][random.below(2)]);
-    let member = |is_former: bool| {
+    let member = || {
         let purses = Entities::<Purse>::new(store.clone()).idle(idle);
         let orders = Entities::<Order>::new(own.clone()).idle(idle);
         let faults = faults.clone();
         move |builder: NodeBuilder| {
-            let builder =
-                builder.join(["sim://node0", "sim://node1"]).provide(faults).entities(purses).entities(orders);
-            if is_former { as_former(builder) } else { builder }
+            builder.join(["sim://node0", "sim://node1"]).provide(faults).entities(purses).entities(orders)
         }
     };
     let mut nodes = Vec::new();
-    let upgrades = random.below(2) == 0;
     for _ in 0..MEMBERS {
-        nodes.push(network.node_with(member(upgrades)).await);
+        nodes.push(network.node_with(member()).await);
     }
     all_see(&nodes).await;
     // Each text with the round in which it was posted, and whether its caller knows that.
@@ -163,7 +159,7 @@ async fn run_for_years(seed: u64) {
                 store.restore(of_purses);
                 own.restore(of_orders);
                 for node in &mut nodes {
-                    *node = network.restart_with(node, member(upgrades)).await;
+                    *node = network.restart_with(node, member()).await;
                 }
             }
             Some((_, of_orders)) if round == 1 => {
@@ -176,7 +172,7 @@ async fn run_for_years(seed: u64) {
             nodes[round].shutdown().await;
         }
         network.crash(&nodes[round]);
-        nodes[round] = network.restart_with(&nodes[round], member(false)).await;
+        nodes[round] = network.restart_with(&nodes[round], member()).await;
         all_see(&nodes).await;
     }
     faults.in_deposit.store(false, Ordering::Relaxed);

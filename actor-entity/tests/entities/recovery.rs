@@ -1,19 +1,17 @@
-//! Imports, exports of damaged entities, and the way back to release 0.1.1 lose nothing.
+//! Imports, and exports of damaged entities, lose nothing.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
 use distributed_actor::{
     Log, MemoryStore, Node, Table, distributed_actor,
-    entities::{Edit, EntryStore, StateStore, downgrade_store},
+    entities::{Edit, EntryStore, StateStore},
 };
-use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
 use crate::{
     posts::{check_paid, settled},
     purses::{Faults, Purse, purse, purses, read},
-    shaky::Shaky,
     tripwire::Tripwire,
 };
 
@@ -129,43 +127,4 @@ async fn an_export_has_the_intact_lines_and_entries_and_names_the_others() {
     assert_eq!(json.as_object_mut().unwrap().remove("damage").unwrap(), damage);
     node.import_entity::<Diary>("a", &json.to_string()).await.unwrap();
     assert_eq!(node.entity::<Diary>("a").read().await, Ok(((2..100).chain(102..=300).collect(), 19)));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_downgrade_rewrites_the_rows_of_a_crashed_node_and_reports_what_is_left() {
-    let tripwire = Tripwire::default();
-    let memory = MemoryStore::new();
-    // The first has no inventory.
-    for store in [Shaky::over(tripwire.clone()), Shaky::over(memory)] {
-        let node = failing(&store).await;
-        let add = async |node: &Node| {
-            let keys = purse(node, "keys");
-            join_all((0..50).map(|key| keys.add(1).exactly_once().key(key))).await
-        };
-        let sums = add(&node).await;
-        purse(&node, "posts").pay("ben".into(), 40).await.unwrap();
-        purse(&node, "plain").add(1).await.unwrap();
-        node.close();
-        for rewritten in [2, 0] {
-            let done = downgrade_store(&store).await.unwrap();
-            assert_eq!((done.rewritten, done.left), (rewritten, vec![]));
-        }
-        if store.inventory().is_none() {
-            assert!(tripwire.record("posts").bytes.starts_with(&[0xc1, 3]) && tripwire.record("keys").bytes[0] != 0xc1);
-            assert_eq!(tripwire.steal("Purse", "keys").await.1, []);
-        }
-        let node = purses(store.clone()).await;
-        assert_eq!(add(&node).await, sums);
-        settled(&store).await;
-        check_paid(&node, "posts", "ben", 40).await;
-        node.shutdown().await;
-    }
-
-    let node = failing(&tripwire).await;
-    purse(&node, "damaged").pay("ben".into(), 40).await.unwrap();
-    node.close();
-    let (change, entries) = tripwire.steal("Purse", "damaged").await;
-    tripwire.save_with(vec![(change.unwrap(), vec![Edit::remove(entries[9].0.clone())])]).await.unwrap();
-    let [(id, why)] = &downgrade_store(&tripwire).await.unwrap().left[..] else { panic!("not one is left") };
-    assert!(id.key() == "damaged" && why.contains("but the store has"), "{id}: {why}");
 }

@@ -201,7 +201,6 @@ async fn a_dump_of_the_schema_alone_and_emptied_tables_take_new_keys() {
     let error = PostgresStore::connect(&format!("{copy} user=copier")).await.unwrap_err().to_string();
     assert!(error.contains("missing row of `distributed_actor_removed`"), "{error}");
 
-    // Nodes of version 0.1.1 need the row, too.
     let store = PostgresStore::connect(&copy).await.unwrap();
     assert_eq!(ask(&administrator, "SELECT epoch FROM distributed_actor_removed").await, "0");
     let first = take(&store).await;

@@ -57,10 +57,6 @@ impl NodeBuilder {
         let is_shared = options.is_shared();
         let is_open_to_guests = options.is_open_to_guests();
         let store = if is_shared { POOLED } else { PRIVATE };
-        // The node also announces the type under the name that it had before.
-        if let Some(kind) = former_kind {
-            self = self.label(label(kind), store);
-        }
         // The host needs the node, so it is created when that starts.
         let host = Box::new(move |inner: &Arc<Inner>| {
             let node = Node::without_guard(inner.clone());

@@ -56,7 +56,7 @@ pub struct Receipt {
 pub(crate) enum Refusal {
     /// The stamp is older than a mark that the receiver has forgotten.
     Stale,
-    /// The receiver has too many results of this sender. In version 0.1.1, those of all senders count, and their marks.
+    /// The receiver has too many results of this sender.
     Busy,
     Failed {
         why: Box<str>,

@@ -78,7 +78,6 @@ async fn a_folder_of_format_1_is_migrated_whole() {
         restore(name, folder.path());
         drop(FileStore::open(folder.path()).unwrap());
         let left: Vec<_> = files(&folder.path().join("data")).into_values().collect();
-        // `tests/released` shows that 0.1.0 refuses the new version.
         assert!(matches!(&left[..], [version] if !version.starts_with(b"FJL\x02")), "only a new version stays");
         assert_whole(folder.path(), &expected).await;
     }

@@ -12,13 +12,8 @@ pub(crate) fn label(kind: &str) -> String {
 }
 
 /// The label of members that host entities and read a ledger from the store's entries. Its value is that record's format.
+/// Peers keep ledgers inside their rows while a host lacks it.
 pub(crate) const FORMAT_LABEL: (&str, &str) = ("entities/", "5");
-
-/// Returns `true` if the member hosts entities of this kind, and is of version 0.1.1 or before.
-pub(crate) fn is_former_host(member: &Member, kind: &str) -> bool {
-    let format = member.labels().get(FORMAT_LABEL.0).and_then(|format| format.parse::<u8>().ok());
-    format.is_none_or(|format| format < 5) && member.labels().contains_key(&label(kind))
-}
 
 /// The label of a type whose store belongs to a single node.
 pub(crate) const PRIVATE: &str = "private";

@@ -6,7 +6,6 @@ use actor_core::{BoxFuture, NodeId, PostAddress, SystemError};
 use actor_entity::{Delivery, EntityId, Placement, Receipt};
 
 use super::{
-    names::is_former_host,
     placement::{conflict, lets_go, owner_of},
     posts::deliver,
     reminders::{pass_reminders, reads_reminders},
@@ -45,10 +44,6 @@ impl Placement for Owners {
 
     fn is_running(&self, node: NodeId) -> bool {
         node == self.0.id || board(&self.0).view().get(node).is_some() || self.0.peers.attached(node).is_some()
-    }
-
-    fn has_former_hosts(&self, kind: &str) -> bool {
-        board(&self.0).view().members().iter().any(|member| is_former_host(member, kind))
     }
 
     fn refusal(&self, id: &EntityId) -> Option<String> {

@@ -28,8 +28,8 @@ pub(crate) struct EntityType {
 type MakeHost = Box<dyn FnOnce(&Arc<Inner>) -> HostedType + Send>;
 
 impl EntityTypes {
-    /// Returns the kind that version 0.1.0 gives `A`, unless a type that was added earlier has it. That version hosts
-    /// only one instance of a generic type, so its states go to the first one.
+    /// Returns the kind under which version 0.1.0 has stored `A`, unless a type that was added earlier has it. That version
+    /// stores only one instance of a generic type, so its states go to the first one.
     pub(crate) fn former_kind<A: DistributedActor>(&self) -> Option<&'static str> {
         former_kind_of::<A>().filter(|kind| self.0.iter().all(|earlier| earlier.former_kind != Some(*kind)))
     }
@@ -67,7 +67,7 @@ impl EntityTypes {
     }
 }
 
-/// Returns the id of an entity that a node of version 0.1.0 may have named by its former kind.
+/// Returns the id of an entity that a stored reference may name by its former kind.
 pub(crate) fn with_current_kind(inner: &Inner, id: EntityId) -> EntityId {
     let hosts = Entities::of(inner).hosts();
     match hosts.iter().find(|hosted| hosted.former_kind == Some(id.kind())) {
