@@ -60,7 +60,7 @@ pub(crate) struct NodeReport {
     pub(crate) error: String,
     /// The node's report.
     pub(crate) snapshot: Option<NodeSnapshot>,
-    /// The node's problems, stores and errors. A node of version 0.1.0 reports none.
+    /// The node's problems, stores and errors.
     pub(crate) diagnosis: Option<Diagnosis>,
     /// The figures of the node's gateways, if it has any.
     pub(crate) gateway: Option<GatewayReport>,

@@ -120,7 +120,7 @@ impl<'a> ListedInstance<'a> {
     }
 }
 
-/// Returns a listed type as it stands in an id. Nodes of all releases have to agree on this form.
+/// Returns a listed type as it stands in an id. Posts are stored with these ids, so the form must not change.
 ///
 /// As in the ids of generic protocols, paths have dots, so that the last `::` of an id comes before the method's name.
 pub(crate) fn name_in_id(ty: &Type) -> String {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use actor_core::{ActorSystem, Bytes, DecodeContext, NodeId};
+use actor_core::{ActorSystem, Bytes, DecodeContext};
 use actor_transport::Node;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, ser::Error as _};
 
@@ -19,13 +19,11 @@ pub struct Letter {
     /// A hash of the structure of the message's type, which the receiving node checks. 0 if the message stays on its
     /// node.
     pub(crate) structure: u64,
-    /// `false` if its receiver has release 0.1.0, which reads no values with names.
-    pub(crate) reads_names: bool,
 }
 
 impl Letter {
     pub(crate) fn new<T: Send + 'static>(mailbox: Key, message: T) -> Self {
-        Self { mailbox, body: Box::new(message), length: 0, structure: 0, reads_names: true }
+        Self { mailbox, body: Box::new(message), length: 0, structure: 0 }
     }
 
     /// Returns the message, and its length.
@@ -34,10 +32,9 @@ impl Letter {
     }
 
     /// Notes the structure of the message, which the receiving node compares with its own.
-    pub(crate) fn for_node(mut self, system: &Node, peer: NodeId) -> Self {
+    pub(crate) fn for_node(mut self, system: &Node) -> Self {
         if let Key::Global(mailbox) = self.mailbox {
             self.structure = mailbox.structure(&DecodeContext::new(system.unguarded()));
-            self.reads_names = system.may_send_names(peer);
         }
         self
     }
@@ -47,7 +44,7 @@ impl Serialize for Letter {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let name = self.mailbox.name().map_err(S::Error::custom)?;
         let Key::Global(mailbox) = self.mailbox else { return Err(S::Error::custom("a local mailbox has no codec")) };
-        let encoded = (mailbox.encode)(&*self.body, self.reads_names).map_err(S::Error::custom)?;
+        let encoded = (mailbox.encode)(&*self.body).map_err(S::Error::custom)?;
         (name, self.structure, encoded).serialize(serializer)
     }
 }
@@ -64,7 +61,7 @@ impl<'de> Deserialize<'de> for Letter {
         let length = encoded.len();
         let body = (mailbox.decode)(encoded, &context)
             .map_err(|error| D::Error::custom(format_args!("a message for `{name}`: {error}")))?;
-        Ok(Self { mailbox: Key::Global(mailbox), body, length, structure, reads_names: true })
+        Ok(Self { mailbox: Key::Global(mailbox), body, length, structure })
     }
 }
 
@@ -94,7 +91,7 @@ mod tests {
                 Postcard::decode(&mut encoded.into_bytes(), &DecodeContext::new(node.clone()));
             received.map(|letter| letter.body.downcast_ref::<u32>().copied())
         };
-        let letter = Letter::new(NUMBERS.key, 7_u32).for_node(&node, node.id());
+        let letter = Letter::new(NUMBERS.key, 7_u32).for_node(&node);
         assert_eq!(sent(&letter), Ok(Some(7)));
         let error = sent(&Letter { structure: 1, ..letter }).unwrap_err().to_string();
         assert!(error.contains("have another type there"), "{error}");

@@ -194,7 +194,7 @@ pub struct GlobalMailbox {
     name: &'static str,
     /// Returns the type of the messages. It is a function, because `TypeId::of` is not `const` in Rust 1.88.
     message: fn() -> TypeId,
-    pub(crate) encode: fn(&(dyn Any + Send), reads_names: bool) -> Result<Bytes, CodecError>,
+    pub(crate) encode: fn(&(dyn Any + Send)) -> Result<Bytes, CodecError>,
     pub(crate) decode: fn(Bytes, &DecodeContext) -> Result<Body, CodecError>,
     schema: fn() -> Schema,
     /// A hash of the schema, once it is known.
@@ -254,14 +254,10 @@ pub struct Registered(pub &'static GlobalMailbox);
 
 inventory::collect!(Registered);
 
-/// Encodes a message of the type `T`. `reads_names` is `false` if the receiver knows only the compact encoding.
-fn encode<T: Serialize + DeserializeOwned + 'static>(
-    message: &(dyn Any + Send),
-    reads_names: bool,
-) -> Result<Bytes, CodecError> {
+/// Encodes a message of the type `T`.
+fn encode<T: Serialize + DeserializeOwned + 'static>(message: &(dyn Any + Send)) -> Result<Bytes, CodecError> {
     let message = message.downcast_ref::<T>().ok_or_else(|| CodecError::new("the message has another type"))?;
     let mut encoded = EncodeBuffer::new();
-    encoded.set_compact_only(!reads_names);
     Postcard::encode(message, &mut encoded)?;
     Ok(encoded.into_bytes())
 }

@@ -57,7 +57,7 @@ impl<T: Send + 'static> Mailbox<T> {
             return Ok(letter);
         }
         match self.key.name() {
-            Ok(_) => Ok(letter.for_node(to.system(), to.id().node())),
+            Ok(_) => Ok(letter.for_node(to.system())),
             Err(why) => Err(SystemError::Unencodable { method: self.key.to_string().into(), why: why.into() }),
         }
     }

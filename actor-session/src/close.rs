@@ -230,6 +230,9 @@ pub enum Goodbye {
     /// The peer broke the protocol or was unreachable. The text says how.
     #[error("{0}")]
     Protocol(Box<str>),
+    /// The node's user has logged out. If that node connects again, it is a new guest.
+    #[error("the user has logged out")]
+    Logout,
     /// A code from a later version of the protocol.
     #[error("code {code}: {text}")]
     Other {
@@ -245,23 +248,6 @@ pub enum Goodbye {
 pub(crate) const ALL_ANSWERED: u8 = 0x80;
 
 impl Goodbye {
-    /// The code of a logout. It stays an [`Other`](Self::Other), as earlier releases report it.
-    const LOGOUT: u8 = 5;
-
-    /// Returns the goodbye of a node whose user has logged out. If that node connects again, it is a new guest.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn logout() -> Self {
-        Self::Other { code: Self::LOGOUT, text: "the user has logged out".into() }
-    }
-
-    /// Returns `true` for the goodbye of a logout.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_logout(&self) -> bool {
-        matches!(self, Self::Other { code: Self::LOGOUT, .. })
-    }
-
     pub(crate) fn from_wire(code: u8, text: &str) -> Self {
         match code {
             0 => Self::Done,
@@ -269,6 +255,7 @@ impl Goodbye {
             2 => Self::Duplicate,
             3 => Self::DeclaredDead,
             4 => Self::Protocol(text.into()),
+            5 => Self::Logout,
             code => Self::Other { code, text: text.into() },
         }
     }
@@ -281,6 +268,7 @@ impl Goodbye {
             Self::Duplicate => (2, ""),
             Self::DeclaredDead => (3, ""),
             Self::Protocol(text) => (4, clip(text, GOODBYE_TEXT_LENGTH_MAX)),
+            Self::Logout => (5, "the user has logged out"),
             Self::Other { code, text } => (*code, clip(text, GOODBYE_TEXT_LENGTH_MAX)),
         }
     }

@@ -1,4 +1,4 @@
-//! What a hello says about its connection, in extensions that earlier releases skip (`docs/protocol.md`, section 3).
+//! What a hello says about its connection, in extensions (`docs/protocol.md`, section 3).
 
 use crate::{
     loopback::LoopbackPorts,

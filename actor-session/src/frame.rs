@@ -197,25 +197,20 @@ pub enum Frame<'a> {
         /// Number of bytes since the last report.
         bytes: u64,
     },
-}
-
-/// A PAUSE frame, which only peers with that [feature](super::feature::PAUSE) know. Programs match on all variants of
-/// [`Frame`], so it cannot be one of them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Pause {
-    pub(crate) instance: u64,
-    /// `true` asks the peer to hold back its casts to the actor, and `false` lets it go on.
-    pub(crate) is_paused: bool,
-}
-
-/// A COMPRESSED frame, which wraps the first frame of a compressed message. Like [`Pause`], it cannot be a variant of [`Frame`].
-#[doc(hidden)]
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CompressedFrame<'a> {
-    /// The algorithm of the message.
-    pub algorithm: Compression,
-    /// A call, a cast, a reply or items.
-    pub frame: Frame<'a>,
+    /// Asks the peer to hold back its casts to an actor, or to resume them.
+    Pause {
+        /// The actor.
+        instance: u64,
+        /// `false` resumes the casts.
+        is_paused: bool,
+    },
+    /// Wraps the first frame of a compressed message.
+    Compressed {
+        /// The algorithm of the message.
+        algorithm: Compression,
+        /// The body of a call, a cast, a reply or items.
+        wrapped: &'a [u8],
+    },
 }
 
 /// The id of a call: one of the caller's slots, and how often that slot was used before, modulo 2^16.

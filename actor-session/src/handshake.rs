@@ -6,8 +6,8 @@ use bytes::{Buf, Bytes, BytesMut};
 use super::{
     connection_facts::{ConnectionFacts, SessionToken},
     hello::{
-        Announced, Greeting, HELLO_LENGTH_MAX, HelloConfig, MAGIC, PeerHello, Reject, VERSIONS, VersionRange, in_words,
-        write_challenge, write_hello, write_proof, write_reject, write_token_answer, write_token_question,
+        Announced, Greeting, HELLO_LENGTH_MAX, HelloConfig, MAGIC, PeerHello, Reject, VERSIONS, VersionRange, feature,
+        in_words, write_challenge, write_hello, write_proof, write_reject, write_token_answer, write_token_question,
     },
     other_protocols::{is_proxy_header, likely_cause},
     secret::{PROOF_LENGTH, Role},
@@ -158,6 +158,12 @@ pub enum HandshakeError {
         /// The versions that the peer speaks.
         peer: VersionRange,
     },
+    /// The peer lacks a [required feature](feature::REQUIRED). It is sent this text, so the text names neither side "the peer".
+    #[error("node {node} runs a version of distributed-actor that is too old: upgrade it by way of 0.1.7")]
+    Outdated {
+        /// The peer.
+        node: NodeId,
+    },
     /// The node that answered is not the incarnation that the dialer expected. Either node can detect this.
     #[error("expected node {expected}, but {actual} answered")]
     NodeReplaced {
@@ -282,7 +288,7 @@ impl Handshake {
     }
 
     /// Asks a dialer that was offered whether it has lost the session with this tag. It is offered again with its answer.
-    /// Returns `false` if it cannot be asked, because it is of an earlier release.
+    /// Returns `false` if it cannot be asked, because its hello has no token.
     #[doc(hidden)]
     pub fn ask_for_token(&mut self, tag: u64) -> bool {
         match std::mem::replace(&mut self.state, HandshakeState::Over) {
@@ -456,8 +462,12 @@ impl Handshake {
         Ok(Some(Progress::Offered(offered)))
     }
 
-    /// Checks that the acceptor is the node that the dialer expects, and that the peer is another node of this cluster.
+    /// Checks that the peer has the required features, that the acceptor is the node that the dialer expects, and that the
+    /// peer is another node of this cluster.
     fn check(&self, dialing: bool, peer: &PeerHello) -> Result<(), HandshakeError> {
+        if peer.features & feature::REQUIRED != feature::REQUIRED {
+            return Err(HandshakeError::Outdated { node: peer.node });
+        }
         let expected = if dialing { self.own.expected } else { peer.expected };
         let actual = if dialing { peer.node } else { self.own.node };
         // This comes before the check for a self-connection: a node that was restarted at an address may find itself

@@ -29,10 +29,9 @@ const CHALLENGE: u8 = 3;
 const PROOF: u8 = 4;
 const TOKEN_QUESTION: u8 = 5;
 const TOKEN_ANSWER: u8 = 6;
-/// Tags of extensions. `connection_facts.rs` has the others.
+/// Tags of extensions. `connection_facts.rs` has the others. The tag 3 is reserved.
 const EXTENSION_CLUSTER: u64 = 1;
 const EXTENSION_EXPECTED: u64 = 2;
-const EXTENSION_SESSIONS: u64 = 3;
 const EXTENSION_NONCE: u64 = 4;
 const EXTENSION_PINGS: u64 = 8;
 /// The pings that a node accepts in a second, unless its hello has another number.
@@ -57,9 +56,6 @@ pub struct HelloConfig {
     pub cluster: Option<String>,
     /// For a dialer: the incarnation that must answer.
     pub expected: Option<NodeId>,
-    /// For a dialer: the number of sessions between the two nodes that it has seen begin. It tells apart two nodes that
-    /// dial each other at the same time from a peer that reconnects after losing its connection.
-    pub sessions: u64,
     /// The shared secret. If set, both nodes must prove that they know it.
     pub secret: Option<Secret>,
     /// The limits of this node. Those that a peer must respect are announced.
@@ -67,7 +63,8 @@ pub struct HelloConfig {
 }
 
 impl HelloConfig {
-    /// Creates the configuration for a node with this id and these limits. All other fields are empty.
+    /// Creates the configuration for a node with this id and these limits. It has the [required](feature::REQUIRED) features,
+    /// and all other fields are empty.
     #[must_use]
     pub fn new(node: NodeId, limits: Limits) -> Self {
         let limits = limits.effective();
@@ -75,10 +72,9 @@ impl HelloConfig {
             node,
             name: String::new(),
             addresses: Vec::new(),
-            features: 0,
+            features: feature::REQUIRED,
             cluster: None,
             expected: None,
-            sessions: 0,
             secret: None,
             limits,
         }
@@ -89,28 +85,12 @@ impl HelloConfig {
 pub mod feature {
     use super::Limits;
 
-    /// The node reads values that are written with names.
-    pub const NAMED: u64 = 1;
-    /// The names of entities follow the values of a message.
-    pub const ENTITY_NAMES: u64 = 1 << 1;
-    /// The node takes the operation `remind`.
-    pub const REMINDERS: u64 = 1 << 2;
+    /// The bits that each node announces, and demands of its peers: 0 to 2, 5 to 8, 10, 11, and 14 to 16.
+    pub const REQUIRED: u64 = 0b1_1100_1101_1110_0111;
     /// The node serves calls whose arguments and results are the pieces of JSON.
     pub const JSON: u64 = 1 << 3;
-    /// The node holds back its casts to an actor when the peer asks for it with a PAUSE frame.
-    pub const PAUSE: u64 = 1 << 5;
-    /// The node reads lists of bytes in values with names.
-    pub const BYTE_LISTS: u64 = 1 << 6;
-    /// The node reads a credential at the front of a call's chain.
-    pub const CREDENTIALS: u64 = 1 << 7;
-    /// The node reads packed values, which have each name once.
-    pub const PACKED: u64 = 1 << 8;
     /// The node accepts a reserve of credit beyond its inbound bytes, with which its peer fills a long path.
     pub(crate) const RESERVE: u64 = 1 << 9;
-    /// The node takes any number of probes, as long as they were sent seconds apart.
-    pub(crate) const PROBES: u64 = 1 << 10;
-    /// The node can be told that a stream has no end of its own.
-    pub(crate) const ENDLESS: u64 = 1 << 11;
     /// Concerns one connection: its dialer must not use the login of another one.
     #[doc(hidden)]
     pub const LOGIN: u64 = 1 << 12;
@@ -118,14 +98,6 @@ pub mod feature {
     /// So the dialer may make its next connection while this one is open.
     #[doc(hidden)]
     pub const SEPARATE: u64 = 1 << 13;
-    /// Among the users who are present at an entity, the node takes an empty name for the user of the request.
-    #[doc(hidden)]
-    pub const OWN_PRESENCE: u64 = 1 << 14;
-    /// The node reports whether it is ready to a peer that asks.
-    #[doc(hidden)]
-    pub const READINESS: u64 = 1 << 15;
-    /// The node reads the mark of a follow-up at the front of a call's chain.
-    pub(crate) const FOLLOW_UPS: u64 = 1 << 16;
     /// The node reads messages that are compressed with LZ4. It depends on how the program was built, so [`ALL`] lacks it.
     #[doc(hidden)]
     pub const LZ4: u64 = 1 << 18;
@@ -133,20 +105,7 @@ pub mod feature {
     #[doc(hidden)]
     pub const TAKES_GUESTS: u64 = 1 << 19;
     /// The features that a node with the default limits announces.
-    pub const ALL: u64 = NAMED
-        | ENTITY_NAMES
-        | REMINDERS
-        | JSON
-        | PAUSE
-        | BYTE_LISTS
-        | CREDENTIALS
-        | PACKED
-        | RESERVE
-        | PROBES
-        | ENDLESS
-        | OWN_PRESENCE
-        | READINESS
-        | FOLLOW_UPS;
+    pub const ALL: u64 = REQUIRED | JSON | RESERVE;
 
     /// Returns the features of a node with these limits. A limit on inbound bytes that was lowered has no reserve, and a page reads no JSON.
     #[doc(hidden)]
@@ -194,8 +153,6 @@ pub struct PeerHello {
     pub cluster: Option<String>,
     /// The incarnation that the peer wants to reach.
     pub expected: Option<NodeId>,
-    /// The number of sessions with this node that the peer has seen begin.
-    pub sessions: u64,
     /// Random bits for the acceptor's proof, sent by a dialer that has a shared secret.
     pub nonce: Option<[u8; 32]>,
     /// The limits that the peer announced.
@@ -500,7 +457,6 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
         features: reader.u64("features")?,
         cluster: None,
         expected: None,
-        sessions: 0,
         nonce: None,
         announced: Announced::read(reader)?,
         connection: ConnectionFacts::default(),
@@ -510,7 +466,6 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
     if hello.addresses.iter().map(String::len).sum::<usize>() > ADDRESSES_LENGTH_MAX {
         return Err(Malformed("length of addresses"));
     }
-    let mut sessions = None;
     let mut pings = None;
     while reader.end().is_err() {
         let tag = reader.varint("extension")?;
@@ -522,10 +477,9 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
                 hello.cluster = Some(name.ok_or(Malformed("cluster"))?.into());
             }
             EXTENSION_EXPECTED if hello.expected.is_none() => hello.expected = Some(read_node(&mut value)?),
-            EXTENSION_SESSIONS if sessions.is_none() => sessions = Some(value.u64("sessions")?),
             EXTENSION_NONCE if hello.nonce.is_none() => hello.nonce = Some(value.array("nonce")?),
             EXTENSION_PINGS if pings.is_none() => pings = Some(u32::from_le_bytes(value.array("pings")?)),
-            EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_SESSIONS | EXTENSION_NONCE | EXTENSION_PINGS => {
+            EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_NONCE | EXTENSION_PINGS => {
                 return Err(Malformed("repeated extension"));
             }
             // This also skips unknown tags, so that later releases can add extensions.
@@ -533,7 +487,6 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
         }
         value.end()?;
     }
-    hello.sessions = sessions.unwrap_or_default();
     hello.pings_per_second_max = pings.unwrap_or(PINGS_PER_SECOND);
     Ok(Greeting::Hello(Box::new(hello)))
 }
@@ -561,10 +514,6 @@ pub(crate) fn write_hello(config: &HelloConfig, connection: &ConnectionFacts) ->
         // The length of the extension's value, which is a node id.
         body.put_varint(16);
         put_node(expected, &mut body);
-    }
-    if config.sessions > 0 {
-        body.put_varint(EXTENSION_SESSIONS);
-        body.put_bytes(&config.sessions.to_le_bytes());
     }
     if let Some(secret) = &config.secret {
         body.put_varint(EXTENSION_NONCE);

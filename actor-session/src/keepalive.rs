@@ -72,7 +72,7 @@ impl Rate {
 }
 
 impl Keepalive {
-    pub(crate) fn new(now: Instant, probes: Probes) -> Self {
+    pub(crate) fn new(now: Instant) -> Self {
         Self {
             heard: now,
             pinged: now,
@@ -84,7 +84,7 @@ impl Keepalive {
             quiet_reads: 0,
             rest: Rest::No,
             stagger: Duration::ZERO,
-            probes,
+            probes: Probes::new(now),
         }
     }
 
@@ -224,7 +224,7 @@ impl Keepalive {
     pub(crate) fn take_probe(&mut self, now: Instant, limits: &Limits) -> bool {
         let is_due = self.probes.due_at(self.heard, self.pinged, limits).is_some_and(|at| at <= now);
         if is_due {
-            self.probes.note_sent(now, self.heard);
+            self.probes.note_sent(now);
         }
         is_due
     }

@@ -64,7 +64,6 @@ mod wire;
 pub use self::{
     byte_stream::ByteStreamId,
     connection_facts::{ConnectionFacts, SessionToken},
-    frame::CompressedFrame,
     loopback::LoopbackPorts,
     payload::ArrivedReply,
     session::IncompleteRequests,

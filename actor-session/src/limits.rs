@@ -80,7 +80,7 @@ pub struct Limits {
     /// Beyond half of the limit, large calls wait for room, and the peers that hold the most are refused with `Overloaded`.
     pub inbound_bytes_per_node_max: u64,
     /// Maximum number of calls in flight on a connection, in each direction. Further calls wait in order until their
-    /// deadline. *Announced.* Default: 65,000; at most 65,536. Nodes up to 0.1.5 have a default of 1,024.
+    /// deadline. *Announced.* Default: 65,000; at most 65,536.
     ///
     /// With the default, a caller uses more than 1,024 places only for calls that pile up at a slow actor. A batch waits at its caller.
     ///
@@ -241,8 +241,7 @@ pub struct Limits {
     /// times as long. Calls, streams, watches, owned actors and membership in a cluster all depend on their connection.
     ///
     /// A peer is never pinged more often than its `pings_per_second_max` allows, so set an interval below 113 ms on both
-    /// nodes. Otherwise the connection uses that interval, and its `silence_max` leaves time for the answer. A node of
-    /// version 0.1.4 or earlier counts as having the default.
+    /// nodes. Otherwise the connection uses that interval, and its `silence_max` leaves time for the answer.
     pub ping_interval: Duration,
     /// Time of silence after which a peer is considered lost. Any byte received is a sign of life. Default: 5 s.
     /// Follows `ping_interval`: the default is four seconds longer, and a value that you have raised at least one second.

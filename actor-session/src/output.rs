@@ -7,7 +7,7 @@ use actor_wire::compression::Compression;
 use bytes::{Bytes, BytesMut};
 
 use super::{
-    frame::{CompressedFrame, Frame, Pause},
+    frame::Frame,
     input::{PREFIX_LENGTH_MAX, prefix_length},
     wire::Head,
 };
@@ -91,7 +91,7 @@ impl Output {
             room = Head::ROOM;
             let mut head = Head::new(&mut room);
             if let Some(algorithm) = compression {
-                CompressedFrame::put_prefix(algorithm, &mut head);
+                Frame::Compressed { algorithm, wrapped: &[] }.put_fields(&mut head);
             }
             frame.put_fields(&mut head);
             head.into_bytes()
@@ -101,14 +101,6 @@ impl Output {
             &mut long
         };
         self.write(head, frame.tail(), pieces);
-    }
-
-    /// Writes a PAUSE frame, which asks the peer to hold back its casts to one actor, or to resume them.
-    pub(crate) fn pause(&mut self, pause: Pause) {
-        let mut room = Head::ROOM;
-        let mut head = Head::new(&mut room);
-        pause.put(&mut head);
-        self.write(head.into_bytes(), (&[], &[]), &[]);
     }
 
     /// Writes the last frame. Later ones are dropped.

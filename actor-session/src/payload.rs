@@ -12,7 +12,6 @@ use actor_wire::{
 use super::{
     event::ReplyBody,
     frame::{COMPRESSED, FrameError},
-    hello::feature,
 };
 
 /// A message in the form in which it is sent.
@@ -24,11 +23,11 @@ pub(crate) struct Payload {
 }
 
 impl Payload {
-    /// Chooses the form of a message for a connection that lacks these features.
+    /// Chooses the form of a message. `may_compress` is `false` if the peer reads no compressed one.
     #[inline]
-    pub(crate) fn of(body: EncodeBuffer, lacking: u64) -> Self {
-        let length = Self::length_of(&body, lacking);
-        match readable(&body, lacking) {
+    pub(crate) fn of(body: EncodeBuffer, may_compress: bool) -> Self {
+        let length = Self::length_of(&body, may_compress);
+        match readable(&body, may_compress) {
             Some(Compressed { algorithm, payload }) => {
                 Self { compression: Some(*algorithm), pieces: vec![payload.clone()], length }
             }
@@ -38,15 +37,15 @@ impl Payload {
 
     /// Returns the length of the form that [`of`](Self::of) chooses.
     #[inline]
-    pub(crate) fn length_of(body: &EncodeBuffer, lacking: u64) -> u64 {
-        readable(body, lacking).map_or(body.len(), |compressed| compressed.payload.len()) as u64
+    pub(crate) fn length_of(body: &EncodeBuffer, may_compress: bool) -> u64 {
+        readable(body, may_compress).map_or(body.len(), |compressed| compressed.payload.len()) as u64
     }
 }
 
 /// Returns the compressed form of a message, if it has one that the peer reads.
 #[inline]
-fn readable(body: &EncodeBuffer, lacking: u64) -> Option<&Compressed> {
-    if lacking & feature::LZ4 == 0 { body.compressed() } else { None }
+fn readable(body: &EncodeBuffer, may_compress: bool) -> Option<&Compressed> {
+    if may_compress { body.compressed() } else { None }
 }
 
 /// Returns the plain length of a message that arrives with `length` bytes, and begins with `payload`.

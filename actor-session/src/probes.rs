@@ -10,38 +10,29 @@ use crate::limits::Limits;
 
 /// The longest time in which nothing is sent to a silent peer, unless pings are meant to be rarer.
 const INTERVAL: Duration = Duration::from_secs(3);
-/// The most probes in one silence for a peer of an earlier release. By default, it accepts 10,000 at once.
-const COUNTED_MAX: u32 = 9000;
 
 /// The probes of one connection, in both directions.
 #[derive(Debug)]
 pub(crate) struct Probes {
     begun: Instant,
     sent_at: Instant,
-    /// Number of probes in the latest silence.
-    sent: u32,
-    /// `true` if the peer counts probes against its limit for system messages.
-    are_counted: bool,
     received: u64,
 }
 
 impl Probes {
-    pub(crate) fn new(now: Instant, are_counted: bool) -> Self {
-        Self { begun: now, sent_at: now, sent: 0, are_counted, received: 0 }
+    pub(crate) fn new(now: Instant) -> Self {
+        Self { begun: now, sent_at: now, received: 0 }
     }
 
-    /// Returns when the next probe is due. `None` if the peer was heard after the latest ping, or can take no more.
+    /// Returns when the next probe is due. `None` if the peer was heard after the latest ping.
     pub(crate) fn due_at(&self, heard: Instant, pinged: Instant, limits: &Limits) -> Option<Instant> {
-        let is_used_up = self.are_counted && self.sent >= COUNTED_MAX && self.sent_at > heard;
-        if pinged <= heard || is_used_up {
+        if pinged <= heard {
             return None;
         }
         Some(later(pinged.max(self.sent_at), limits.ping_interval.max(INTERVAL)))
     }
 
-    /// Counts a probe. The count starts again if the peer was `heard` since the previous one.
-    pub(crate) fn note_sent(&mut self, now: Instant, heard: Instant) {
-        self.sent = if self.sent_at > heard { self.sent.saturating_add(1) } else { 1 };
+    pub(crate) fn note_sent(&mut self, now: Instant) {
         self.sent_at = now;
     }
 

@@ -3,9 +3,8 @@
 use std::{fmt, sync::Arc};
 
 use actor_core::{
-    ActorRef, Bytes, CallError, CallScope, Callable, Codec, EncodeBuffer, SpawnSystem, SystemError, distributed_actor,
+    ActorRef, Bytes, CallError, CallScope, Callable, Codec, EncodeBuffer, SpawnSystem, distributed_actor,
 };
-use actor_wire::{Reads, system_error};
 
 use crate::{
     error::ChildError,
@@ -68,17 +67,7 @@ impl<S: SupervisionSystem> Supervisor<S> {
         let mut encoded = EncodeBuffer::new();
         <S::Requirement as Codec<T>>::encode(arguments, &mut encoded)
             .map_err(|error| CallError::Actor(ChildError::BadArguments { why: error.to_string() }))?;
-        let encoded = encoded.keep();
-        let mut started = supervisor.start_new(encoded.copy().into_bytes()).await;
-        // A node of 0.1.0 reads no values with names. Nothing was sent, and the arguments may have a compact form too.
-        if let Err(CallError::System(error)) = &started
-            && matches!(system_error(error), SystemError::Unencodable { .. })
-        {
-            let mut compact = encoded.copy();
-            compact.adapt_to(Reads::Compact);
-            started = supervisor.start_new(compact.into_bytes()).await;
-        }
-        let (_, id) = started?;
+        let (_, id) = supervisor.start_new(encoded.into_bytes()).await?;
         ActorRef::resolve(supervisor.system(), id).map_err(CallError::System)
     }
 }

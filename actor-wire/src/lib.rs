@@ -81,7 +81,7 @@ pub use self::{
 #[doc(hidden)]
 pub use self::{
     clock::{FOR_EVER, after},
-    codec::{Described, JsonForms, KeptMessage, ParameterType, Piece, Reads},
+    codec::{Described, JsonForms, KeptMessage, ParameterType, Piece},
     concealed::conceal_addresses_if,
     entity_names::{EntityNames, NameTable},
     error::system_error,

@@ -9,7 +9,7 @@ use std::{
 use actor_core::Postcard;
 use actor_testkit::{
     RawPeer,
-    protocol::{CallId, Frame, HelloConfig, feature},
+    protocol::{CallId, Frame, HelloConfig},
 };
 use distributed_actor::{
     ActorId, ActorRef, Context, Limits, MemoryTransport, Node, NodeBuilder, NodeId, Outcome, SpawnOptions, Streaming,
@@ -176,28 +176,23 @@ async fn a_long_credential_passes_and_one_beyond_the_limit_names_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_peer_of_an_earlier_release_gets_the_calls_without_their_credential() {
-    for features in [feature::ALL, feature::ALL & !feature::CREDENTIALS] {
-        let memory = MemoryTransport::new();
-        let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
-        let mut peer = RawPeer::connect(&memory as &dyn Transport, node.address()).await.unwrap();
-        let mut hello = HelloConfig::new(NodeId::from_bits(7), Limits::default());
-        hello.features = features;
-        peer.dial(hello).await.unwrap();
-        let shop = ActorRef::<Shop>::remote(&node, ActorId::new(NodeId::from_bits(7), 1));
-        let shop = ActorRef::with_credential(&shop, "secret");
-        shop.user().send().unwrap();
-        let _ = timeout(Duration::from_millis(10), shop.user()).await;
-        let mut chains = Vec::new();
-        while chains.len() < 2 {
-            let received = timeout(LONG, peer.receive()).await.unwrap().unwrap().unwrap();
-            if let Frame::Call { request, .. } | Frame::Cast { request, .. } = received.frame().unwrap() {
-                chains.push(request.chain.to_vec());
-            }
+async fn a_credential_stands_at_the_front_of_the_chain() {
+    let memory = MemoryTransport::new();
+    let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
+    let mut peer = RawPeer::connect(&memory as &dyn Transport, node.address()).await.unwrap();
+    peer.dial(HelloConfig::new(NodeId::from_bits(7), Limits::default())).await.unwrap();
+    let shop = ActorRef::<Shop>::remote(&node, ActorId::new(NodeId::from_bits(7), 1));
+    let shop = ActorRef::with_credential(&shop, "secret");
+    shop.user().send().unwrap();
+    let _ = timeout(Duration::from_millis(10), shop.user()).await;
+    let mut chains = Vec::new();
+    while chains.len() < 2 {
+        let received = timeout(LONG, peer.receive()).await.unwrap().unwrap().unwrap();
+        if let Frame::Call { request, .. } | Frame::Cast { request, .. } = received.frame().unwrap() {
+            chains.push(request.chain.to_vec());
         }
-        let expected = if features == feature::ALL { &b"\0\x06\0secret\0"[..] } else { b"\0" };
-        assert_eq!(chains, [expected; 2]);
     }
+    assert_eq!(chains, [b"\0\x06\0secret\0"; 2]);
 }
 
 /// Another version of the shop.

@@ -72,8 +72,6 @@ pub(crate) struct Wiring {
     pub(crate) refusal_time: Duration,
     /// No attempt gets an answer while this is set.
     pub(crate) is_away: bool,
-    /// Makes servers refuse the operation `service` as unknown, as those of earlier releases do.
-    pub(crate) hides_services: bool,
 }
 
 impl Switch {
@@ -174,7 +172,6 @@ impl Switch {
         mut to: impl AsyncWrite + Unpin,
         held: Option<Arc<Instant>>,
     ) {
-        const OPERATION: &[u8] = b"Node::service";
         let (sender, mut pieces) = mpsc::unbounded_channel();
         let read = async {
             let sender = sender;
@@ -182,11 +179,6 @@ impl Switch {
             let mut left_at = Instant::now();
             while from.read_buf(&mut piece).await.is_ok_and(|length| length > 0) {
                 let wiring = self.wiring();
-                if wiring.hides_services
-                    && let Some(start) = piece.windows(OPERATION.len()).position(|bytes| bytes == OPERATION)
-                {
-                    piece[start] = b'M';
-                }
                 let time = wiring.bandwidth.map(|rate| Duration::from_secs(piece.len() as u64) / rate);
                 left_at = left_at.max(Instant::now()) + time.unwrap_or_default();
                 let _ =

@@ -9,7 +9,6 @@ mod machines;
 mod nesting;
 mod positions;
 mod random;
-mod released;
 mod rows;
 mod sending;
 mod upgrades;

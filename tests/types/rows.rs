@@ -1,12 +1,7 @@
 //! Long values with names, between nodes.
 
-use actor_testkit::{
-    Network, RawPeer,
-    protocol::{CallId, Frame, HelloConfig, feature},
-};
-use distributed_actor::{
-    ActorRef, Limits, MemoryTransport, Node, NodeId, Streaming, distributed_actor, system::MethodInfo,
-};
+use actor_testkit::Network;
+use distributed_actor::{ActorRef, Limits, Streaming, distributed_actor};
 use serde::{Deserialize, Serialize};
 
 use crate::zoo::types;
@@ -79,31 +74,4 @@ async fn rows_are_packed_for_a_peer_with_a_lower_limit() {
     there.register("depot", &there.spawn(Depot)).unwrap();
     let remote: ActorRef<Depot> = here.lookup(there.address(), "depot").await.unwrap();
     assert_eq!(remote.join(rows(1000), Vec::new()).await, Ok(rows(1000)));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_peer_of_an_earlier_release_gets_no_packed_rows() {
-    let memory = MemoryTransport::new();
-    let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
-    let depot = node.spawn(Depot);
-    let mut replies = Vec::new();
-    for (id, features) in (7..).zip([feature::NAMED, feature::ALL & !feature::PACKED, feature::ALL]) {
-        let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
-        let mut hello = HelloConfig::new(NodeId::from_bits(id), narrow());
-        hello.features = features;
-        peer.dial(hello).await.unwrap();
-        peer.define(0, MethodInfo::find("types::rows::Depot::list").unwrap()).await.unwrap();
-        let request = RawPeer::request(depot.id(), 0, &[0xe8, 0x07]);
-        peer.send(&Frame::Call { id: CallId { slot: 0, generation: 0 }, request }).await.unwrap();
-        replies.push(loop {
-            match peer.receive().await.unwrap().expect("the connection stays").frame().unwrap() {
-                Frame::Reply { payload: [0xe8, 0x07, ..], .. } => break "compact",
-                Frame::Reply { payload, .. } if payload[16] == 4 => break "packed",
-                Frame::Reply { .. } => break "with names",
-                Frame::Error { .. } => break "refused",
-                _ => {}
-            }
-        });
-    }
-    assert_eq!(replies, ["compact", "refused", "packed"]);
 }

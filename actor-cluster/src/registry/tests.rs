@@ -298,7 +298,7 @@ fn versions_that_no_node_can_have_are_not_taken() {
     assert_eq!(names_of(&own, "workers"), []);
 }
 
-/// Members of all releases compare this hash, and the earlier ones compute it from all versions.
+/// Members compare this hash, so it is part of the protocol.
 #[test]
 fn the_hash_of_a_summary_is_that_of_the_versions_after_each_kind_of_change() {
     let has_versions = |directory: &mut Directory, versions: &[(u128, u64)]| {

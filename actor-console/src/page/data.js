@@ -86,8 +86,7 @@ function describe(report) {
     // Refused calls take no time, and would make an overloaded method look fast.
     const refused = addUp(ended(false).map((calls) => calls.latency.counts[0] ?? 0));
     const counts = method.latency.counts.map((many, at) => (at === 0 ? Math.max(0, many - refused) : many));
-    // Nodes up to 0.1.6 do not count a refused call as a call.
-    return { ...method, calls: Math.max(method.calls, errors + failures), errors, failures, faults: failures - usual, latency: { ...method.latency, counts } };
+    return { ...method, errors, failures, faults: failures - usual, latency: { ...method.latency, counts } };
   });
   const ready = Boolean(report.snapshot) && !problems.some((problem) => problem.blocks_readiness);
   return { ...report, ...(report.snapshot ?? {}), methods, problems, stores, ready, label: report.name || report.node.slice(0, 8) };

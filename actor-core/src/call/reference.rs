@@ -109,7 +109,6 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     /// - Calls within one node are not checked, and `stop` and links carry no credential. Nor do live values,
     ///   unless the reference has an [interceptor](Self::with_interceptor).
-    /// - A node of version 0.1.2 or earlier gets the calls without it.
     /// - It has to fit into 8 KiB together with the call's metadata. Otherwise the call fails with `Unencodable`.
     /// - It is readable on a connection without encryption, and on the nodes that relay a connection.
     ///

@@ -28,8 +28,6 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     /// # Errors
     /// - [`SystemError::UnknownActor`] if the actor has ended already.
-    /// - [`SystemError::UnknownMethod`] if its node is of version 0.1.2 or earlier, or [`SystemError::Storage`] for an
-    ///   entity there. The actor goes on running.
     /// - For an actor on another node, the errors of a call. The request needs the permission for `stop`.
     ///
     #[doc = include_str!("../examples/kill.md")]

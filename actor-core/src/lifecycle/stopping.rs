@@ -23,8 +23,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// A supervised actor or an entity keeps later calls for its next state, and an actor with clients serves them until they
     /// have ended. For an entity, the result waits until it is unloaded.
     ///
-    /// Another node may refuse the request, with the same result as for [`stop`](Self::stop). A node of a version before 0.1.2
-    /// always does.
+    /// Another node may refuse the request, with the same result as for [`stop`](Self::stop).
     ///
     /// This is an associated function, so that it hides no method of the actor.
     ///

@@ -121,8 +121,8 @@ impl<R: Fallible<Error: ErrorForm<NESTED>>> Forms<(), R> {
     pub const NESTED_LOCALLY: Option<u8> = Some(NESTED);
 }
 
-/// An error around the `CallError` of a method without an error of its own. It could be encoded, but released nodes send
-/// and expect a [`TextError`].
+/// An error around the `CallError` of a method without an error of its own. It could be encoded, but is sent and stored
+/// as a [`TextError`].
 pub trait AroundNever {}
 
 impl<F, G> AroundNever for CallError<CallError<Never, F>, G> {}

@@ -12,16 +12,16 @@ pub(crate) fn upper(name: &str) -> String {
     identifier(&heck::AsShoutySnakeCase(name).to_string())
 }
 
-/// Returns the name with an underscore before each capital, as clients of version 0.1.0 know the values of enums.
-pub(crate) fn former_upper(name: &str) -> String {
-    let mut upper = String::new();
+/// Returns `true` if [`upper`] begins a word at each capital of the name, and nowhere else: `HttpError`, but not `HTTPError`.
+pub(crate) fn has_word_at_each_capital(name: &str) -> bool {
+    let mut split = String::new();
     for c in name.chars() {
-        if c.is_ascii_uppercase() && upper.ends_with(|last: char| last != '_') {
-            upper.push('_');
+        if c.is_ascii_uppercase() && split.ends_with(|last: char| last != '_') {
+            split.push('_');
         }
-        upper.push(c.to_ascii_uppercase());
+        split.push(c.to_ascii_uppercase());
     }
-    identifier(&upper)
+    identifier(&split) == upper(name)
 }
 
 /// Returns the name with only those characters that every language allows.

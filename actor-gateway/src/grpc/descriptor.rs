@@ -8,15 +8,15 @@ use std::{
 use actor_wire::assumptions::type_names;
 use prost_reflect::ServiceDescriptor;
 use prost_types::{
-    DescriptorProto, EnumDescriptorProto, EnumOptions, EnumValueDescriptorProto, FieldDescriptorProto,
-    FileDescriptorProto, MessageOptions, MethodDescriptorProto, OneofDescriptorProto, ServiceDescriptorProto,
+    DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
+    MessageOptions, MethodDescriptorProto, OneofDescriptorProto, ServiceDescriptorProto,
     field_descriptor_proto::{Label, Type as Kind},
 };
 
 use crate::{
     catalog::{
         method::Method,
-        names::{former_upper, identifier, pascal, plain, upper},
+        names::{has_word_at_each_capital, identifier, pascal, plain, upper},
     },
     grpc::{
         pool,
@@ -246,51 +246,28 @@ impl FileBuilder {
         full_name
     }
 
-    /// Adds an enum. proto3 needs a value 0, which is `UNSPECIFIED`. The names of version 0.1.0 stay as aliases.
+    /// Adds an enum. proto3 needs a value 0, which is `UNSPECIFIED`.
     fn add_enum(&mut self, name: String, named: &Named) {
         let variants =
             || std::iter::once(("Unspecified", 0)).chain(named.members.iter().map(|m| (m.name(), m.number())));
-        let styled = |style: fn(&str) -> String, variant| format!("{}_{}", style(&name), style(variant));
         let wanted = variants().map(|(variant, number)| {
-            let is_corrected = styled(upper, variant) != styled(former_upper, variant);
-            // If names collide, the lowest rank keeps its name: first a variant that version 0.1.0 spelled in the
-            // same way, then any other variant, and `UNSPECIFIED` last.
+            // If names collide, the lowest rank keeps its name: first `HttpError`, then `HTTPError`, and `UNSPECIFIED` last.
+            // Clients are generated with these names, so the ranks must not change.
             let rank = if number == 0 {
                 2
-            } else if is_corrected {
-                1
-            } else {
+            } else if has_word_at_each_capital(&name) && has_word_at_each_capital(variant) {
                 0
+            } else {
+                1
             };
-            (rank, number, styled(upper, variant))
+            (rank, number, format!("{}_{}", upper(&name), upper(variant)))
         });
         let mut values = Vec::new();
-        let mut aliases = Vec::new();
-        let value = |name, number: u32| EnumValueDescriptorProto {
-            name: Some(name),
-            number: Some(number.cast_signed()),
-            options: None,
-        };
-        for (wanted, (variant, number)) in distinct(wanted.collect()).into_iter().zip(variants()) {
-            let name = self.unused(&wanted);
-            let former = styled(former_upper, variant);
-            if plain(&former) == plain(&name) && self.taken.insert(former.clone()) {
-                aliases.push(value(former, number));
-            }
-            values.push(value(name, number));
+        for (wanted, (_, number)) in distinct(wanted.collect()).into_iter().zip(variants()) {
+            let name = Some(self.unused(&wanted));
+            values.push(EnumValueDescriptorProto { name, number: Some(number.cast_signed()), options: None });
         }
-        let options = if aliases.is_empty() {
-            None
-        } else {
-            Some(EnumOptions { allow_alias: Some(true), ..EnumOptions::default() })
-        };
-        values.append(&mut aliases);
-        self.file.enum_type.push(EnumDescriptorProto {
-            name: Some(name),
-            value: values,
-            options,
-            ..Default::default()
-        });
+        self.file.enum_type.push(EnumDescriptorProto { name: Some(name), value: values, ..Default::default() });
     }
 
     /// Reserves a name in the package, with a number after it if it is taken.

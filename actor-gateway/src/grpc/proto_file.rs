@@ -58,10 +58,6 @@ pub(crate) fn proto_file(actor: &str, service: &ServiceDescriptor, methods: &[Ar
     }
     for known in &file.file_descriptor_proto().enum_type {
         let _ = writeln!(text, "\nenum {} {{", known.name());
-        // `allow_alias` is the only option that a generated enum can have.
-        if known.options.is_some() {
-            text.push_str("  option allow_alias = true;\n");
-        }
         for value in &known.value {
             let _ = writeln!(text, "  {} = {};", value.name(), value.number());
         }

@@ -3,9 +3,8 @@
 use actor_wire::{ExitReason, NodeId, Postcard, Terminated, compression::Compression};
 
 use super::{
-    ADDRESS_LENGTH_MAX, ADDRESSES_MAX, CHAIN_LENGTH_MAX, CallId, ChunkOf, CompressedFrame, ERROR_LENGTH_MAX, Frame,
-    FrameError, GOODBYE_TEXT_LENGTH_MAX, METHOD_NAME_LENGTH_MAX, Pause, Request, SCHEMA_LENGTH_MAX,
-    SIGNATURE_LENGTH_MAX,
+    ADDRESS_LENGTH_MAX, ADDRESSES_MAX, CHAIN_LENGTH_MAX, CallId, ChunkOf, ERROR_LENGTH_MAX, Frame, FrameError,
+    GOODBYE_TEXT_LENGTH_MAX, METHOD_NAME_LENGTH_MAX, Request, SCHEMA_LENGTH_MAX, SIGNATURE_LENGTH_MAX,
 };
 use crate::wire::{Malformed, Put, Reader};
 
@@ -182,6 +181,15 @@ impl<'a> Frame<'a> {
                 bytes: reader.varint("bytes")?,
             },
             ITEMS_CLOSE => Self::ItemsClose { stream: reader.varint("stream")? },
+            PAUSE => Self::Pause { instance: reader.varint("instance")?, is_paused: reader.bool("paused")? },
+            COMPRESSED => {
+                let algorithm = Compression::from_code(reader.u8("algorithm")?).ok_or(Malformed("algorithm"))?;
+                let wrapped = reader.rest();
+                if !matches!(wrapped.first().copied(), Some(CALL | CAST | REPLY | THROW | ITEMS)) {
+                    return Err(Malformed("wrapped frame"));
+                }
+                Self::Compressed { algorithm, wrapped }
+            }
             _ => return Ok(None),
         }))
     }
@@ -345,6 +353,12 @@ impl<'a> Frame<'a> {
                 out.put_u8(ITEMS_CLOSE);
                 out.put_varint(*stream);
             }
+            Self::Pause { instance, is_paused } => {
+                out.put_u8(PAUSE);
+                out.put_varint(*instance);
+                out.put_u8((*is_paused).into());
+            }
+            Self::Compressed { algorithm, .. } => out.put(&[COMPRESSED, algorithm.code()]),
         }
     }
 
@@ -355,7 +369,7 @@ impl<'a> Frame<'a> {
             Self::Call { request, .. } | Self::Cast { request, .. } => (request.chain, request.payload),
             Self::Reply { payload, .. } | Self::Chunk { payload, .. } | Self::Items { payload, .. } => (&[], payload),
             Self::Error { error, .. } | Self::ItemsEnd { error, .. } => (&[], error),
-            Self::System(payload) => (&[], payload),
+            Self::System(payload) | Self::Compressed { wrapped: payload, .. } => (&[], payload),
             Self::Schema { schema, .. } => (&[], schema),
             _ => (&[], &[]),
         }
@@ -369,48 +383,6 @@ impl<'a> Frame<'a> {
             Self::Terminated { how, .. } => !matches!(how, Terminated::Failed(_)),
             _ => true,
         }
-    }
-}
-
-impl Pause {
-    /// Parses the body of a frame. Returns `None` if it is of another kind.
-    #[inline]
-    pub(crate) fn parse(body: &[u8]) -> Option<Result<Self, FrameError>> {
-        let read = Self::read(&mut Reader::new(body.strip_prefix(&[PAUSE])?));
-        Some(read.map_err(|Malformed(field)| FrameError::Malformed { kind: PAUSE, field }))
-    }
-
-    fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let pause = Self { instance: reader.varint("instance")?, is_paused: reader.bool("paused")? };
-        reader.end().map(|()| pause)
-    }
-
-    pub(crate) fn put(self, out: &mut impl Put) {
-        out.put_u8(PAUSE);
-        out.put_varint(self.instance);
-        out.put_u8(self.is_paused.into());
-    }
-}
-
-impl<'a> CompressedFrame<'a> {
-    /// Parses the body of a frame.
-    ///
-    /// # Errors
-    /// Unless it is a valid frame of this kind, with an algorithm that this program has.
-    #[inline(never)]
-    pub fn parse(body: &'a [u8]) -> Result<Self, FrameError> {
-        let no_algorithm = FrameError::Malformed { kind: COMPRESSED, field: "algorithm" };
-        let [COMPRESSED, code, wrapped @ ..] = body else { return Err(no_algorithm) };
-        let algorithm = Compression::from_code(*code).ok_or(no_algorithm)?;
-        if !matches!(wrapped.first().copied(), Some(CALL | CAST | REPLY | THROW | ITEMS)) {
-            return Err(FrameError::Malformed { kind: COMPRESSED, field: "wrapped frame" });
-        }
-        Ok(Self { algorithm, frame: Frame::parse(wrapped)? })
-    }
-
-    /// Writes what precedes the wrapped frame.
-    pub(crate) fn put_prefix(algorithm: Compression, out: &mut impl Put) {
-        out.put(&[COMPRESSED, algorithm.code()]);
     }
 }
 

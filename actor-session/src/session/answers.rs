@@ -208,7 +208,7 @@ impl Session {
     fn begin_answer(&mut self, answer: WaitingMessage) {
         let WaitingMessage { instance, what, body, .. } = answer;
         let lane = LaneKey::From(instance);
-        let body = Payload::of(body, self.lacking);
+        let body = Payload::of(body, self.may_compress);
         if what.is_cut(body.length, self.agreed.chunk_length_max) || self.lanes.contains(lane) {
             return self.queue(lane, what, body);
         }

@@ -6,11 +6,7 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{
-    CodecError, EncodeBuffer, FOR_EVER, Instant, Postcard, Reads, SystemError,
-    compat::{has_credential, without_credential, without_follow_up},
-    store_waker,
-};
+use actor_wire::{EncodeBuffer, FOR_EVER, Instant, SystemError, compat::has_credential, store_waker};
 use bytes::Bytes;
 
 use super::{Leaving, Session, keep_earlier};
@@ -19,7 +15,6 @@ use crate::{
     event::{CallKey, CastKey, OutgoingCall, Recipient, ReplyBody},
     flights::FlightStage,
     frame::{CHAIN_LENGTH_MAX, Frame, METHOD_NAME_LENGTH_MAX, Request, SIGNATURE_LENGTH_MAX},
-    hello::feature,
     lanes::LaneKey,
     methods::{MethodKey, RemoteMethod},
     payload::ArrivedReply,
@@ -38,8 +33,8 @@ impl Session {
     ///
     /// # Errors
     /// If this fails, nothing was sent. The errors are `MessageTooLarge`, `Overloaded` if too much is waiting already,
-    /// `Unencodable` if the method's name, its signature or the call chain is longer than the protocol allows or
-    /// if the peer cannot read the arguments, and the error with which the session was closed.
+    /// `Unencodable` if the method's name, its signature or the call chain is longer than the protocol allows,
+    /// and the error with which the session was closed.
     pub fn call(
         &mut self,
         now: Instant,
@@ -66,7 +61,6 @@ impl Session {
         body: &mut EncodeBuffer,
     ) -> Result<CallKey, SystemError> {
         self.admit(call, body)?;
-        let call = &self.for_peer(call);
         // The current time follows from the deadline. Only the rare cases compute it.
         let now = move || call.deadline.checked_sub(remaining).unwrap_or(call.deadline);
         let mut deadline = call.deadline;
@@ -107,7 +101,6 @@ impl Session {
         mut body: EncodeBuffer,
     ) -> Result<CallKey, SystemError> {
         self.admit(call, &mut body)?;
-        let call = &self.for_peer(call);
         let deadline = call.deadline.min(self.latest_deadline(now));
         self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
         let is_cast = false;
@@ -130,7 +123,6 @@ impl Session {
         if self.leaving >= Leaving::Finishing {
             return Err(SystemError::ShuttingDown);
         }
-        let call = &self.for_peer(call);
         let has_deadline = call.timeout < FOR_EVER;
         let deadline = if has_deadline { Some(call.deadline.min(self.latest_deadline(now))) } else { None };
         // A cast needs two kinds of credit. The first is only checked here, so it is not lost if the second is missing.
@@ -239,73 +231,28 @@ impl Session {
         self.all_taken = self.answered == 0;
     }
 
-    /// Returns `false` if the peer is known not to read values with names.
-    #[inline]
-    #[doc(hidden)]
-    pub fn may_send_names(&self) -> bool {
-        self.lacking & feature::NAMED == 0
-    }
-
     /// Returns the longest plain length of a compressed message, as far as is known. That is 0 if the peer reads none.
     #[doc(hidden)]
     pub fn compressed_length_max(&self) -> u64 {
-        if self.lacking & feature::LZ4 == 0 { self.agreed.message_length_max } else { 0 }
+        if self.may_compress { self.agreed.message_length_max } else { 0 }
     }
 
-    /// Returns the encodings that the peer reads, as far as is known.
-    #[inline]
-    #[doc(hidden)]
-    pub fn reads(&self) -> Reads {
-        match self.lacking & (feature::NAMED | feature::BYTE_LISTS | feature::PACKED) {
-            0 => Reads::All,
-            feature::PACKED => Reads::ByteLists,
-            lacking if lacking & feature::NAMED == 0 => Reads::Names,
-            _ => Reads::Compact,
-        }
-    }
-
-    /// Checks that the peer can read the values in `body`, as far as is known.
-    #[inline]
-    #[doc(hidden)]
-    pub fn check_readable(&self, body: &EncodeBuffer) -> Result<(), CodecError> {
-        if self.may_send_names() { Ok(()) } else { Postcard::check_compact(body) }
-    }
-
-    /// Returns the call without the options that the peer does not read.
-    #[inline(always)]
-    fn for_peer<'a>(&self, call: &OutgoingCall<'a>) -> OutgoingCall<'a> {
-        OutgoingCall { chain: readable_chain(call.chain, self.lacking), ..*call }
-    }
-
-    /// Rewrites the calls and casts that have waited, for the peer's release and limit. Fails those that it cannot read.
-    pub(super) fn refuse_unreadable(&mut self) {
-        let reads = self.reads();
-        for key in self.waiting.clone() {
-            let Some(pending) = self.calls.waiting(key) else { continue };
+    /// Fits the calls and casts that have waited to the connection's limit.
+    pub(super) fn fit_waiting(&mut self) {
+        for key in &self.waiting {
+            let Some(pending) = self.calls.waiting(*key) else { continue };
             self.waiting_bytes = self.waiting_bytes.saturating_sub(pending.length());
-            pending.body.fit(reads, self.agreed.message_length_max);
-            pending.chain = pending.chain.slice_ref(readable_chain(&pending.chain, self.lacking));
+            pending.body.fit(self.agreed.message_length_max);
             self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
-            if reads == Reads::Compact
-                && let Err(error) = Postcard::check_compact(&pending.body)
-            {
-                let queued = pending.queued();
-                let error = unreadable(&pending.method.name, &error);
-                self.finish(key, Err(error), 0);
-                self.forget_waiting(queued);
-            }
         }
     }
 
-    /// Adapts `body` to the encodings that the peer reads. Refuses a request that cannot be sent, or has no room to
+    /// Fits `body` to the limit of a message. Refuses a request that cannot be sent, or has no room to
     /// wait, before it takes any credit or slot.
     #[inline]
     fn admit(&self, call: &OutgoingCall<'_>, body: &mut EncodeBuffer) -> Result<(), SystemError> {
         self.check_open()?;
-        body.fit(self.reads(), self.agreed.message_length_max);
-        if let Err(error) = self.check_readable(body) {
-            return Err(unreadable(call.method.name, &error));
-        }
+        body.fit(self.agreed.message_length_max);
         let length = body.len();
         let limit = self.agreed.message_length_max;
         if length as u64 > limit {
@@ -410,11 +357,6 @@ impl Session {
     }
 }
 
-#[cold]
-fn unreadable(method: &str, error: &CodecError) -> SystemError {
-    SystemError::Unencodable { method: clip(method, METHOD_NAME_LENGTH_MAX).into(), why: error.to_string().into() }
-}
-
 /// Returns the length that counts for credit: payload and call chain.
 #[inline]
 fn cost_length(call: &OutgoingCall<'_>, payload: &[u8]) -> u64 {
@@ -442,16 +384,4 @@ fn millis(remaining: Duration) -> u64 {
         .saturating_mul(1000)
         .saturating_add(u64::from(remaining.subsec_millis()))
         .saturating_add(partial)
-}
-
-/// Returns a chain without the options at its front that a peer which lacks these features does not expect.
-#[inline(always)]
-fn readable_chain(chain: &[u8], lacking: u64) -> &[u8] {
-    if lacking & (feature::CREDENTIALS | feature::FOLLOW_UPS) == 0 {
-        chain
-    } else if lacking & feature::CREDENTIALS == 0 {
-        without_follow_up(chain)
-    } else {
-        without_credential(chain)
-    }
 }

@@ -4,7 +4,7 @@ use actor_wire::{NetworkError, NodeId, SystemError, Terminated};
 
 use super::{Leaving, Session};
 use crate::{
-    close::{ALL_ANSWERED, CloseReason},
+    close::{ALL_ANSWERED, CloseReason, Goodbye},
     event::Event,
     frame::Frame,
     request::CallState,
@@ -111,9 +111,7 @@ impl Session {
 /// Returns the errors of the requests that were sent when a session ends, and of those that were not.
 pub(super) fn errors_of(why: &CloseReason, network: NetworkError, peer: NodeId) -> (SystemError, SystemError) {
     let unsent = match why {
-        CloseReason::OwnGoodbye(goodbye) if goodbye.is_logout() => {
-            SystemError::Unauthorized { why: "the user has logged out".into() }
-        }
+        CloseReason::OwnGoodbye(Goodbye::Logout) => SystemError::Unauthorized { why: "the user has logged out".into() },
         _ => SystemError::Connect { address: peer.to_string().into(), why: network.to_string().into() },
     };
     (SystemError::Network(network), unsent)

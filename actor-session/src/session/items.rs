@@ -10,7 +10,6 @@ use crate::{
     close::CloseReason,
     errors,
     frame::{Frame, FrameError, ITEMS_END},
-    hello::feature,
     items::{GROWTH_MAX, InboundItems, IncomingStream, ItemsHead, ItemsRoom, OutgoingItems, OutgoingStream, cost},
     lanes::{LaneKey, MessageKind},
     message_buffer,
@@ -57,7 +56,7 @@ impl Session {
             return Poll::Pending;
         }
         let is_announced = std::mem::replace(&mut sending.is_announced, true);
-        let length = Payload::length_of(&items.body, self.lacking);
+        let length = Payload::length_of(&items.body, self.may_compress);
         let cost = cost(items.body.len() as u64, &self.agreed);
         if items.count > 0 {
             sending.awaits_queued = sending.queued > 0 && self.streams.queued.is_crowded();
@@ -75,7 +74,7 @@ impl Session {
         // A stream that has neither items nor an end at its first poll is announced by an empty batch.
         if items.count > 0 || (!is_announced && items.end.is_none()) {
             let count = std::mem::take(&mut items.count);
-            let body = Payload::of(std::mem::take(&mut items.body), self.lacking);
+            let body = Payload::of(std::mem::take(&mut items.body), self.may_compress);
             self.queue(LaneKey::Items(stream), MessageKind::Items { stream, count, needs_credit }, body);
         }
         if let Some(end) = items.end.take() {
@@ -94,7 +93,7 @@ impl Session {
         if let Err(error) = end {
             body.put_slice(&errors::encode(&error));
         }
-        self.queue(LaneKey::Items(stream), MessageKind::ItemsEnd { stream }, Payload::of(body, self.lacking));
+        self.queue(LaneKey::Items(stream), MessageKind::ItemsEnd { stream }, Payload::of(body, self.may_compress));
     }
 
     /// Ends a stream to the peer whose call has ended, unless it has a reader there.
@@ -245,7 +244,7 @@ impl Session {
         let is_first = !std::mem::replace(&mut receiving.is_announced, true);
         if count == 0 {
             // The first batch may be empty, to announce the stream. One later empty batch marks it as endless.
-            let may_be_endless = !receiving.is_endless && self.lacking & feature::ENDLESS == 0;
+            let may_be_endless = !receiving.is_endless;
             if length > 0 || !(is_first || may_be_endless) {
                 return self.anomaly("an empty batch of items");
             }

@@ -1,7 +1,7 @@
 //! The last steps of a node that shuts down: it learns what the peer has received (`docs/protocol.md`, section 7).
 //!
 //! The node asks for a *receipt* by watching an actor that does not exist. The peer's answer shows that it has read all
-//! that was sent before. So a receipt needs nothing of transports, and earlier releases give one, too.
+//! that was sent before. So a receipt needs nothing of transports.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,6 @@ use super::{Session, closing::errors_of};
 use crate::{
     close::{CloseReason, Goodbye},
     frame::Frame,
-    hello::feature,
     lanes::{LaneKey, MessageKind},
     methods::MethodKey,
     payload::Payload,
@@ -85,7 +84,7 @@ impl Session {
         }
         let was_known = std::mem::replace(&mut sending.is_endless, true);
         // The peer may pass the stream on, and would then wait for its end in a shutdown.
-        if !was_known && sending.is_announced && !sending.is_over() && self.lacking & feature::ENDLESS == 0 {
+        if !was_known && sending.is_announced && !sending.is_over() {
             let no_items = MessageKind::Items { stream, count: 0, needs_credit: false };
             self.queue(LaneKey::Items(stream), no_items, Payload::default());
         }

@@ -41,7 +41,6 @@ use crate::{
     methods::RemoteMethod,
     passing::Passing,
     paused::PausedActors,
-    probes::Probes,
     request::Calls,
     restart::IncompleteFrame,
     unconfirmed::Unconfirmed,
@@ -82,8 +81,8 @@ pub struct Session {
     limits: Limits,
     /// The limits in force: this node's own until the session is attached, then those agreed with the peer.
     agreed: Announced,
-    /// The features that the peer or this node is known to lack.
-    lacking: u64,
+    /// `false` once it is known that the peer or this node reads no compressed messages.
+    may_compress: bool,
     peer: Option<Box<PeerHello>>,
     /// Set when the protocol has ended. A goodbye may still have to be sent.
     failed: Option<CloseReason>,
@@ -173,7 +172,7 @@ pub struct Session {
     schema_asked: Option<Instant>,
     requests_in: CreditIn,
     casts_in: CreditIn,
-    /// `None` if the peer cannot pause casts.
+    /// `None` without a connection.
     backlogs: Option<Backlogs>,
     /// Received bytes of all incomplete messages: calls, casts and replies.
     buffered: ByteCount,
@@ -239,7 +238,7 @@ impl Session {
     /// Creates a session without a connection. `limits` are this node's own, which the handshake announces.
     #[must_use]
     pub fn new(limits: Limits) -> Self {
-        Self { agreed: Announced::of(&limits), limits, ..Self::default() }
+        Self { may_compress: true, agreed: Announced::of(&limits), limits, ..Self::default() }
     }
 
     /// Returns the limits of this session.
@@ -282,9 +281,7 @@ impl Session {
         self.window_out = WindowOut::new(limits.chunk_length_max, limits.inbound_bytes_max.saturating_add(reserve));
         self.window_in = WindowIn::new(limits.chunk_length_max);
         self.limits.pace_pings(agreed.peer().pings_per_second_max);
-        let are_probes_counted = agreed.features() & feature::PROBES == 0;
-        let probes = Probes::new(now, are_probes_counted);
-        self.keepalive = Some(Keepalive::new(now, probes));
+        self.keepalive = Some(Keepalive::new(now));
         self.hearsay = Some(Rate::new(now));
         let usual_slots = self.limits.usual_calls_in_flight().min(limits.calls_in_flight_max);
         self.flights = Flights::new(usual_slots, limits.calls_in_flight_max);
@@ -296,14 +293,13 @@ impl Session {
         self.casts_out = CreditOut::new(limits.casts_in_flight_max.into());
         self.casts_in = CreditIn::new(limits.casts_in_flight_max.into(), 1);
         let credit = Load { casts: limits.casts_in_flight_max.into(), bytes: window };
-        let can_pause = agreed.features() & feature::PAUSE != 0;
-        self.backlogs = if can_pause { Some(Backlogs::new(credit)) } else { None };
+        self.backlogs = Some(Backlogs::new(credit));
         self.agreed = limits;
-        self.lacking = !agreed.features();
+        self.may_compress = agreed.features() & feature::LZ4 != 0;
         self.peer = Some(Box::new(agreed.into_peer()));
         self.timeout_moved = true;
         self.flush_early();
-        self.refuse_unreadable();
+        self.fit_waiting();
         self.begin_waiting(now);
         self.begin_streams(now);
     }

@@ -7,7 +7,7 @@ use crate::{
     backlogs::{Backlogs, Load},
     close::CloseReason,
     event::{Event, InboundCall, InboundCastKey},
-    frame::Pause,
+    frame::Frame,
     paused::FirstRequest,
 };
 
@@ -38,7 +38,7 @@ impl Session {
         let (credit, resumes) = backlogs.done(instance, cast);
         self.return_credit(credit);
         if resumes {
-            self.wire.main.output.pause(Pause { instance, is_paused: false });
+            self.wire.main.output.frame(&Frame::Pause { instance, is_paused: false });
         }
     }
 
@@ -49,7 +49,7 @@ impl Session {
     pub fn make_room_for_casts(&mut self, has_memory: impl FnOnce() -> bool) {
         let Some(backlogs) = &mut self.backlogs else { return };
         while let Some(instance) = backlogs.next_to_pause() {
-            self.wire.main.output.pause(Pause { instance, is_paused: true });
+            self.wire.main.output.frame(&Frame::Pause { instance, is_paused: true });
         }
         if !backlogs.is_empty() && has_memory() {
             let credit = backlogs.advance();
@@ -70,7 +70,7 @@ impl Session {
     }
 
     #[inline]
-    pub(super) fn receive_pause(&mut self, Pause { instance, is_paused }: Pause) -> Result<(), CloseReason> {
+    pub(super) fn receive_pause(&mut self, instance: u64, is_paused: bool) -> Result<(), CloseReason> {
         if self.paused.set(instance, is_paused) { Ok(()) } else { self.anomaly("a pause that changes nothing") }
     }
 

@@ -1,6 +1,6 @@
 //! Receiving frames.
 
-use actor_wire::{Instant, compat::RECEIPT_INSTANCE, compression};
+use actor_wire::{Instant, compat::RECEIPT_INSTANCE};
 use bytes::{Bytes, BytesMut};
 
 use super::Session;
@@ -8,7 +8,7 @@ use crate::{
     byte_stream::ByteStreamId,
     close::CloseReason,
     event::Event,
-    frame::{COMPRESSED, CompressedFrame, Frame, FrameError, Pause},
+    frame::{COMPRESSED, Frame, FrameError},
     input::prefix_length,
     items::ItemsHead,
     keepalive::Keepalive,
@@ -172,21 +172,9 @@ impl Session {
         batch: &Bytes,
         replies: &mut ReplyBytes<'_>,
     ) -> Result<(), CloseReason> {
-        // Unless both nodes have the feature, a PAUSE frame fails below as an unknown kind.
-        if let Some(pause) = Pause::parse(body)
-            && self.backlogs.is_some()
-        {
-            return self.receive_pause(pause?);
-        }
-        let (frame, compression) = match Frame::parse(body) {
-            Ok(frame) => (frame, None),
-            Err(FrameError::UnknownKind(COMPRESSED))
-                if compression::IS_AVAILABLE && self.compressed_length_max() > 0 =>
-            {
-                let CompressedFrame { algorithm, frame } = CompressedFrame::parse(body)?;
-                (frame, Some(algorithm))
-            }
-            Err(error) => return Err(error.into()),
+        let (frame, compression) = match Frame::parse(body)? {
+            Frame::Compressed { algorithm, wrapped } if self.may_compress => (Frame::parse(wrapped)?, Some(algorithm)),
+            frame => (frame, None),
         };
         match frame {
             Frame::Call { id, request } => self.receive_call(now, on, id, &request, compression, batch),
@@ -199,6 +187,9 @@ impl Session {
             Frame::Items { stream, count, needs_credit, total, payload } => {
                 self.receive_items(now, stream, ItemsHead { count, needs_credit, total, compression }, payload)
             }
+            // The nodes have not agreed on compression.
+            Frame::Compressed { .. } => Err(FrameError::UnknownKind(COMPRESSED).into()),
+            Frame::Pause { instance, is_paused } => self.receive_pause(instance, is_paused),
             Frame::Cancel { id } => self.receive_cancel(id),
             Frame::Credit { requests, replies, casts } => self.receive_credit(requests, replies, casts),
             Frame::Arrived { stream, bytes } => self.receive_arrival(now, stream, bytes),

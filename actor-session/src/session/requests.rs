@@ -107,7 +107,7 @@ impl Session {
         let length = pending.length();
         self.waiting_bytes = self.waiting_bytes.saturating_sub(length);
         let claim = pending.claim(&self.requests_out);
-        let body = Payload::of(std::mem::take(&mut pending.body), self.lacking);
+        let body = Payload::of(std::mem::take(&mut pending.body), self.may_compress);
         self.needs_receipt |= pending.is_delivery();
         let lane = LaneKey::To(pending.behind);
         let whole = body.length <= u64::from(self.agreed.chunk_length_max) && !self.lanes.contains(lane);

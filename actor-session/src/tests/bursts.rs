@@ -34,7 +34,7 @@ fn a_burst_whose_refusals_cross_its_cancellations_leaves_little_behind() {
         assert_eq!(pair.server.session.stats().calls_in, 20_000);
         for event in std::mem::take(&mut pair.server.events) {
             let Event::Call(key, _) = event else { panic!("{event:?}") };
-            // Earlier releases check the generation of each slot.
+            // A peer may check the generation of each slot.
             assert_eq!(key.0.generation, generation);
             pair.server.session.reply(key, Reply::System(SystemError::Overloaded { what: "busy".into() }));
         }

@@ -9,11 +9,11 @@ use super::{
     pair::node,
     raw,
 };
-use crate::{Handshake, HandshakeError, HelloConfig, Progress, Reject, Session, limits::Limits};
+use crate::{Handshake, HandshakeError, HelloConfig, Progress, Reject, Session, feature, limits::Limits};
 
 /// Returns the acceptor that the dialer below wants to reach.
 fn acceptor() -> Handshake {
-    Handshake::listen(HelloConfig { cluster: Some("orders".into()), features: 0b11, ..config(2) })
+    Handshake::listen(HelloConfig { cluster: Some("orders".into()), features: feature::ALL, ..config(2) })
 }
 
 /// Returns a dialer that sets all optional fields.
@@ -21,10 +21,8 @@ fn dialer() -> HelloConfig {
     HelloConfig {
         name: "name".into(),
         addresses: vec!["tcp://a:1".into(), "mem://b".into()],
-        features: 0b01,
         cluster: Some("orders".into()),
         expected: Some(node(2)),
-        sessions: 3,
         ..config(1)
     }
 }
@@ -52,7 +50,9 @@ fn offered(body: &[u8]) -> Result<(), HandshakeError> {
                 other => panic!("{other:?}"),
             };
             match &error {
-                HandshakeError::Malformed { .. } => assert!(matches!(heard, Reject::Malformed(_))),
+                HandshakeError::Malformed { .. } | HandshakeError::Outdated { .. } => {
+                    assert_eq!(heard, Reject::Malformed(error.to_string()));
+                }
                 HandshakeError::VersionUnsupported { .. } => {
                     assert!(matches!(heard, Reject::VersionUnsupported { .. }));
                 }
@@ -88,7 +88,7 @@ fn assert_session(mut acceptor: Handshake) {
     for slots in [limits.casts_in_flight_max, limits.methods_max] {
         assert!((1..=1024).contains(&slots), "{limits:?}");
     }
-    assert_eq!((agreed.version(), agreed.features() & !0b11), (1, 0));
+    assert_eq!((agreed.version(), agreed.features() & !feature::ALL), (1, 0));
     let now = std::time::Instant::now();
     let mut session = Session::new(Limits::default());
     session.attach(now, agreed, false);

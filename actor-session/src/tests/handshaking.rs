@@ -5,7 +5,8 @@ use proptest::prelude::*;
 
 use super::pair::{agree, node};
 use crate::{
-    HELLO_LENGTH_MAX, Handshake, HandshakeError, HelloConfig, Progress, Reject, VersionRange, limits::Limits, survives,
+    HELLO_LENGTH_MAX, Handshake, HandshakeError, HelloConfig, Progress, Reject, VersionRange, feature, limits::Limits,
+    survives,
 };
 
 pub(super) fn config(bits: u128) -> HelloConfig {
@@ -52,15 +53,14 @@ fn both_peers_learn_each_others_identity_and_agree_on_the_smaller_limits() {
     let ours = HelloConfig {
         name: "node0".into(),
         addresses: vec!["tcp://127.0.0.1:1".into()],
-        features: 0b110,
+        features: feature::REQUIRED | 0b110 << 40,
         cluster: Some("orders".into()),
         expected: Some(node(2)),
-        sessions: 5,
         limits: Limits { calls_in_flight_max: 10, ..Limits::default() },
         ..config(1)
     };
     let theirs = HelloConfig {
-        features: 0b011,
+        features: feature::REQUIRED | 0b011 << 40,
         cluster: Some("orders".into()),
         // Only dialers send this field.
         expected: Some(node(3)),
@@ -73,7 +73,7 @@ fn both_peers_learn_each_others_identity_and_agree_on_the_smaller_limits() {
         panic!("not offered");
     };
     assert_eq!((peer.node, &*peer.name, &peer.addresses[..]), (node(1), "node0", &["tcp://127.0.0.1:1".into()][..]));
-    assert_eq!((peer.expected, peer.sessions), (Some(node(2)), 5));
+    assert_eq!(peer.expected, Some(node(2)));
     assert!(acceptor.transmit().is_none());
     let theirs = acceptor.accept().unwrap();
     let mut answer = input(&acceptor.transmit().unwrap());
@@ -81,11 +81,33 @@ fn both_peers_learn_each_others_identity_and_agree_on_the_smaller_limits() {
     let Ok(Some(Progress::Accepted(ours))) = dialer.receive(&mut answer) else { panic!("not accepted") };
     assert_eq!(&answer[..], b"frames");
     for agreed in [&ours, &theirs] {
-        assert_eq!((agreed.version(), agreed.features()), (1, 0b010));
+        assert_eq!((agreed.version(), agreed.features()), (1, feature::REQUIRED | 0b010 << 40));
         assert_eq!((agreed.limits().calls_in_flight_max, agreed.limits().chunk_length_max), (10, 2048));
     }
     assert_eq!((ours.peer().node, theirs.peer().node), (node(2), node(1)));
-    assert_eq!((ours.peer().expected, ours.peer().sessions), (None, 0));
+    assert_eq!(ours.peer().expected, None);
+}
+
+#[test]
+fn a_peer_that_lacks_a_required_feature_is_refused_whichever_side_dials() {
+    for bit in [0, 1, 2, 5, 6, 7, 8, 10, 11, 14, 15, 16] {
+        let outdated = || HelloConfig { features: feature::ALL & !(1 << bit), ..config(1) };
+        let refusal = HandshakeError::Outdated { node: node(1) };
+        assert!(refusal.to_string().ends_with("upgrade it by way of 0.1.7"));
+
+        let mut dialer = Handshake::dial(outdated());
+        let mut acceptor = Handshake::listen(config(2));
+        assert_eq!(acceptor.receive(&mut input(&dialer.transmit().unwrap())).unwrap_err(), refusal);
+        let heard = dialer.receive(&mut input(&acceptor.transmit().unwrap()));
+        assert!(matches!(heard, Ok(Some(Progress::Rejected(Reject::Malformed(text)))) if text == refusal.to_string()));
+
+        let mut dialer = Handshake::dial(config(2));
+        let mut acceptor = Handshake::listen(outdated());
+        acceptor.receive(&mut input(&dialer.transmit().unwrap())).unwrap();
+        acceptor.accept().unwrap();
+        assert_eq!(dialer.receive(&mut input(&acceptor.transmit().unwrap())).unwrap_err(), refusal);
+    }
+    assert_eq!(feature::REQUIRED.count_ones(), 12);
 }
 
 #[test]

@@ -50,8 +50,8 @@ fn all_other_connections_keep_the_checksum_in_both_directions() {
         ("a tunnel to the same port", dialer, ports("127.0.0.1:7000", "127.0.0.1:50001")),
         ("a tunnel from the same port", dialer, ports("127.0.0.1:7001", "127.0.0.1:50000")),
         ("a forwarded port", dialer, ports("127.0.0.1:7000", "192.0.2.1:50000")),
-        ("an acceptor of an earlier release", dialer, None),
-        ("a dialer of an earlier release", None, acceptor),
+        ("an acceptor without ports", dialer, None),
+        ("a dialer without ports", None, acceptor),
     ] {
         assert_eq!(checksums(dialer, acceptor), [true; 2], "{case}");
     }

@@ -23,7 +23,6 @@ mod items;
 mod lanes;
 mod long_links;
 mod loopback;
-mod names;
 mod passing;
 mod pausing;
 #[cfg(loom)]

@@ -10,8 +10,7 @@ use crate::{CloseReason, Event, FrameError, InboundCastKey, feature, limits::Lim
 
 const CASTS: u32 = 4;
 
-/// Two sessions, of which the client and the server have these features.
-fn pair(features: [u64; 2]) -> Pair {
+fn pair() -> Pair {
     let limits = Limits {
         casts_in_flight_max: CASTS,
         chunk_length_max: 1024,
@@ -19,7 +18,7 @@ fn pair(features: [u64; 2]) -> Pair {
         inbound_bytes_max: 64 * 1024,
         ..Limits::default()
     };
-    let (ours, theirs) = agree_with(features.map(|features| (&limits, features)));
+    let (ours, theirs) = agree_with([(&limits, feature::ALL); 2]);
     let mut pair = Pair::unattached(limits.clone(), limits);
     pair.client.session.attach(pair.now, ours, false);
     pair.server.session.attach(pair.now, theirs, false);
@@ -45,24 +44,22 @@ fn pause(instance: u8, is_paused: u8) -> BytesMut {
 }
 
 #[test]
-fn a_stuck_actor_holds_up_others_only_without_the_feature_or_without_memory() {
-    let old = feature::ALL & !feature::PAUSE;
-    let new = feature::ALL;
-    for (features, has_memory) in [([new, new], true), ([old, new], true), ([new, old], true), ([new, new], false)] {
-        let mut pair = pair(features);
+fn a_stuck_actor_holds_up_others_only_without_memory() {
+    for has_memory in [true, false] {
+        let mut pair = pair();
         let mut mailboxes = Mailboxes::default();
         for instance in [[1; 100].as_slice(), &[2]].concat() {
             pair.cast(instance, 1);
         }
         while exchange(&mut pair, &mut mailboxes, has_memory) {}
         assert_eq!(mailboxes[1].len(), CASTS as usize);
-        assert_eq!(mailboxes[2].len(), usize::from(features == [new, new] && has_memory));
+        assert_eq!(mailboxes[2].len(), usize::from(has_memory));
     }
 }
 
 #[test]
 fn a_peer_that_ignores_pauses_runs_out_of_credit() {
-    let mut pair = pair([feature::ALL; 2]);
+    let mut pair = pair();
     let mut mailboxes = Mailboxes::default();
     for _ in 0..1000 {
         pair.cast(1, 1);
@@ -75,16 +72,15 @@ fn a_peer_that_ignores_pauses_runs_out_of_credit() {
 }
 
 #[test]
-fn a_pause_that_is_malformed_or_was_not_agreed_ends_the_session() {
-    let received = |features, mut bytes| {
-        let mut pair = pair([features; 2]);
+fn a_pause_that_is_malformed_ends_the_session() {
+    let received = |mut bytes| {
+        let mut pair = pair();
         pair.client.session.receive(pair.now, &mut bytes).map(|()| pair.client.session.stats().anomalies)
     };
-    assert_eq!(received(feature::ALL, pause(1, 1)), Ok(0));
-    assert_eq!(received(feature::ALL, pause(1, 0)), Ok(1));
+    assert_eq!(received(pause(1, 1)), Ok(0));
+    assert_eq!(received(pause(1, 0)), Ok(1));
     let malformed = FrameError::Malformed { kind: 26, field: "paused" };
-    assert_eq!(received(feature::ALL, pause(1, 2)), Err(CloseReason::Garbage(malformed)));
-    assert_eq!(received(0, pause(1, 1)), Err(CloseReason::Garbage(FrameError::UnknownKind(26))));
+    assert_eq!(received(pause(1, 2)), Err(CloseReason::Garbage(malformed)));
 }
 
 #[test]
@@ -114,7 +110,7 @@ proptest! {
     fn casts_arrive_once_and_in_order_however_actors_are_paused(
         steps in proptest::collection::vec((0..10_u8, 0..4_usize, 0..4000_usize), 0..300),
     ) {
-        let mut pair = pair([feature::ALL; 2]);
+        let mut pair = pair();
         let mut mailboxes = Mailboxes::default();
         let mut sent = <[Vec<usize>; 4]>::default();
         let mut taken = <[Vec<usize>; 4]>::default();

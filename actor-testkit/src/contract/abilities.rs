@@ -20,10 +20,6 @@ pub async fn a_link_ends_no_actor_while_both_live<T: SystemUnderTest>(subject: T
     let (actor, _control) = probe::<T>(&near);
     let (linking, _control) = probe::<T>(&far);
     let proxy = seen_from::<T>(&far, &actor);
-    // A system may have copied the `NoSuchActor` of earlier releases.
-    if !T::ENDS_ACTORS_REMOTELY && proxy.terminated().await == Terminated::NoSuchActor {
-        return;
-    }
     linking.link_to(proxy.clone().into()).await.unwrap();
     sleep(SHORT).await;
     assert_eq!(linking.add(1).await.unwrap(), 1);

@@ -188,9 +188,9 @@ pub async fn an_actor_can_be_stopped_from_elsewhere<T: SystemUnderTest>(subject:
     let (actor, mut control) = probe::<T>(&near);
     let proxy = seen_from::<T>(&far, &actor);
     if !T::ENDS_ACTORS_REMOTELY {
-        // The default says that it cannot watch. A system may have copied the `NoSuchActor` of earlier releases.
+        // The default says that it cannot watch.
         let how = proxy.terminated().await;
-        assert!(matches!(how, Terminated::NodeLost(_) | Terminated::NoSuchActor), "{how:?}");
+        assert!(matches!(how, Terminated::NodeLost(_)), "{how:?}");
         assert_eq!(mem::discriminant(&proxy.stop().await), mem::discriminant(&how));
         return;
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use actor_transport::protocol::{CompressedFrame, Frame, Request};
+use actor_transport::protocol::{Frame, Request};
 use actor_wire::compression::plain_length;
 
 /// The first bytes of a greeting (`docs/protocol.md`, section 3).
@@ -59,13 +59,15 @@ impl Scanner {
                 continue;
             }
             let body = unit.get(FRAME_HEADER..).unwrap_or_default();
-            let compressed = CompressedFrame::parse(body);
-            let is_compressed = compressed.is_ok();
+            let (frame, is_compressed) = match Frame::parse(body) {
+                Ok(Frame::Compressed { wrapped, .. }) => (Frame::parse(wrapped), true),
+                frame => (frame, false),
+            };
             let length = |request: &Request<'_>| {
                 let sent_length = request.total.unwrap_or(request.payload.len() as u64);
                 if is_compressed { plain_length(request.payload).unwrap_or(sent_length) } else { sent_length }
             };
-            match compressed.map(|compressed| compressed.frame).or_else(|_| Frame::parse(body)) {
+            match frame {
                 Ok(Frame::Reply { .. } | Frame::Error { .. }) => seen.push(Seen::Answer { begin }),
                 Ok(Frame::DefineMethod { index, name, .. }) => {
                     self.methods.insert(index, name.to_owned());

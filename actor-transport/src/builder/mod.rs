@@ -135,8 +135,7 @@ impl NodeBuilder {
     /// - It cannot stop, link, spawn or inspect actors, join the cluster, or make this node dial or relay. It reaches entities only
     ///   of types with `Entities::open_to_guests`. [`admit`](Self::admit) and [`authorize`](Self::authorize) can restrict it further.
     /// - Its calls have no `post_id`. Their metadata `user` is the [user of its connection](crate::Accept::user), or is removed.
-    /// - It keeps its references if it is back within [`Limits::reconnect_time_max`], and proves that it is the same guest. A node of
-    ///   version 0.1.3 or earlier cannot do that, and comes back as a new guest.
+    /// - It keeps its references if it is back within [`Limits::reconnect_time_max`], and proves that it is the same guest.
     /// - Only this node calls a guest's actors, and a guest calls only this node's actors and entities. It can pass other references
     ///   back, except for services. A service that is sent to a guest tells it the service's addresses.
     ///
@@ -149,7 +148,6 @@ impl NodeBuilder {
     /// - This node reaches a guest by the references that it has passed, or by a [`lookup`](Node::lookup) or a
     ///   [`service`](Node::service) at its connection. A service that has other addresses, too, cannot send it references to
     ///   the actors of guests.
-    /// - A guest of version 0.1.4 can pass an entity of a closed type back only for a minute.
     /// - A weak reference holds no right. Nor does a reference in a stream's item that stays unread for a minute.
     /// - While items of a guest's stream wait for their reader, the references that it drops still count for its limit.
     /// - For `exactly_once`, all guests without a user count as one user, and share their keys. So let them use random keys.

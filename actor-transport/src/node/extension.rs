@@ -146,17 +146,7 @@ pub(crate) trait Route: Send + Sync {
 
     /// Takes the route's own references out of those of an outgoing message, before the node lends the rest. The route
     /// may describe them in `names`, which is appended to the message.
-    ///
-    /// # Errors
-    /// Fails with the reason if the message cannot be sent to this peer.
-    fn send_references(
-        &self,
-        link: &PeerLink,
-        references: &mut Vec<Passed>,
-        names: &mut EntityNames,
-    ) -> Result<(), Box<str>> {
-        Ok(())
-    }
+    fn send_references(&self, references: &mut Vec<Passed>, names: &mut EntityNames) {}
 
     /// Returns `true` if a guest may pass this id, which belongs to no node.
     fn is_open_to_guests(&self, id: &ActorId) -> bool {

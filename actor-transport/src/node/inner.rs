@@ -221,8 +221,8 @@ impl Inner {
     }
 
     /// Returns what this node says about itself in a handshake. `expected` is the node that it wants to reach, if
-    /// known. `sessions` is the number of sessions with that node that a dialer has seen begin.
-    pub(crate) fn hello(&self, expected: Option<NodeId>, sessions: u64) -> HelloConfig {
+    /// known.
+    pub(crate) fn hello(&self, expected: Option<NodeId>) -> HelloConfig {
         let mut hello = HelloConfig::new(self.id, self.limits.clone());
         hello.name.clone_from(&self.name);
         let is_guest = false;
@@ -230,7 +230,6 @@ impl Inner {
         hello.cluster.clone_from(&self.connector.cluster_name);
         hello.features = feature::of(&self.limits);
         hello.expected = expected;
-        hello.sessions = sessions;
         hello
     }
 

@@ -4,7 +4,7 @@ use std::{cell::RefCell, io, num::NonZeroUsize, ops::Range};
 
 use bytes::Bytes;
 
-use super::substitute::{Reads, Substitutes};
+use super::substitute::Substitutes;
 use crate::{
     compression::{Compressed, Compression},
     message_buffer,
@@ -37,10 +37,8 @@ pub struct EncodeBuffer {
     pub(super) is_doubted: bool,
     /// `true` if the only doubt about that value is whether its IPv6 socket addresses have scopes.
     pub(super) doubts_only_scopes: bool,
-    /// Other encodings of some values, for a reader that turns out to have an earlier release.
+    /// What the message needs for its shorter forms.
     pub(super) substitutes: Substitutes,
-    /// The encodings that the reader of the message knows.
-    pub(super) reads: Reads,
     /// The options of a reply to a gateway: see `set_json`, `want_names` and `set_for_gateway`.
     pub(super) is_json: bool,
     pub(super) wants_names: bool,
@@ -62,51 +60,26 @@ impl EncodeBuffer {
             is_doubted: false,
             doubts_only_scopes: false,
             substitutes: Substitutes::default(),
-            reads: Reads::All,
             is_json: false,
             wants_names: false,
             is_for_gateway: false,
         }
     }
 
-    /// Makes [`Postcard`](crate::Postcard) refuse values that need names, for a reader that does not know them.
-    pub fn set_compact_only(&mut self, is_compact_only: bool) {
-        self.reads = if is_compact_only { Reads::Compact } else { Reads::All };
-    }
-
-    /// Sets what the reader knows, for the values that are appended from now on.
+    /// Packs the values with names if the message is longer than `limit`.
     #[doc(hidden)]
     #[inline]
-    pub fn set_reads(&mut self, reads: Reads) {
-        self.reads = reads;
-    }
-
-    /// Rewrites the values that were appended, as far as the reader needs and they allow it.
-    #[doc(hidden)]
-    #[inline]
-    pub fn adapt_to(&mut self, reads: Reads) {
-        if reads < Reads::All && !self.substitutes.is_empty() {
-            Substitutes::apply(self, reads, None);
-        }
-    }
-
-    /// Acts like [`adapt_to`](Self::adapt_to). If the message is then longer than `limit`, its values get their shortest form.
-    #[doc(hidden)]
-    #[inline]
-    pub fn fit(&mut self, reads: Reads, limit: u64) {
-        self.adapt_to(reads);
+    pub fn fit(&mut self, limit: u64) {
         if !self.substitutes.is_empty() && self.len() as u64 > limit {
-            Substitutes::apply(self, reads, Some(0));
+            Substitutes::pack_from(self, 0);
         }
     }
 
-    /// Gives the values from the position `start` on their shortest form. For the last item of a batch, if that is too long.
+    /// Packs the values with names from the position `start` on. For the last item of a batch, if that is too long.
     #[doc(hidden)]
     pub fn shorten_from(&mut self, start: usize) {
-        let reads = self.reads;
         if !self.substitutes.is_empty() {
-            Substitutes::apply(self, reads, Some(start));
-            self.reads = reads;
+            Substitutes::pack_from(self, start);
         }
     }
 
@@ -259,21 +232,6 @@ impl EncodeBuffer {
         rest
     }
 
-    /// Returns `true` if `wanted` occurs within one piece of the message. This finds the mark of the encoding with
-    /// names, which is never split between pieces.
-    pub(super) fn contains(&self, wanted: &[u8; 16]) -> bool {
-        // Searching for one byte is much faster than comparing at each position.
-        const BLOCK: usize = 64;
-        let is_in = |bytes: &[u8]| {
-            (0..bytes.len()).step_by(BLOCK).any(|start| {
-                let block = &bytes[start..bytes.len().min(start + BLOCK + wanted.len() - 1)];
-                let has_first_byte = block.iter().fold(false, |found, byte| found | (*byte == wanted[0]));
-                has_first_byte && block.windows(wanted.len()).any(|window| window == wanted)
-            })
-        };
-        is_in(&self.bytes) || self.chained.iter().any(|(_, bytes)| is_in(bytes))
-    }
-
     /// Appends `bytes`. Long byte strings are not copied.
     pub fn put_bytes(&mut self, bytes: Bytes) {
         if bytes.len() < CHAIN_FROM {
@@ -388,7 +346,7 @@ impl EncodeBuffer {
     }
 }
 
-/// A message that can be sent several times, to readers of any release.
+/// A message that can be sent several times.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct KeptMessage {
@@ -585,7 +543,6 @@ mod tests {
                     is_doubted: false,
                     doubts_only_scopes: false,
                     substitutes: Substitutes::default(),
-                    reads: Reads::All,
                     is_json: false,
                     wants_names: false,
                     is_for_gateway: false,

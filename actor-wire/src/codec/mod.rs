@@ -35,7 +35,6 @@ pub use self::{
     named::Piece,
     postcard::{DecodeLimits, Postcard},
     schema::{Described, Follows, Member, MethodSchema, MethodTypes, Mismatch, ParameterType, Results, Schema, Shape},
-    substitute::Reads,
     trial::Trial,
     via::Via,
 };

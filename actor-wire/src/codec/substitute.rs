@@ -1,17 +1,9 @@
-//! Other encodings of the values in a message: for readers of earlier releases, and for a message that is too long.
+//! Shorter forms of a message: with its values packed (`named/packed.rs`), or compressed as a whole.
 //!
-//! Arguments are encoded before there is a connection, so it is not known yet what their reader knows.
-//!
-//! So an `EncodeBuffer` keeps substitutes for earlier releases, and the session chooses among them. If the message is
-//! too long, the session has its values packed (`named/packed.rs`). The compressed form of the whole message is a substitute, too.
+//! Arguments are encoded before there is a connection, so their length limit is not known yet. An `EncodeBuffer` notes
+//! where its long values with names stand, and the session has them packed if the message is too long.
 
-use std::{
-    ops::Range,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-};
+use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 
@@ -21,69 +13,16 @@ use crate::compression::{self, Compressed};
 /// A shorter value with names is not worth packing.
 const PACKED_FROM: usize = 1024;
 
-/// The encodings that a reader knows. Each includes those before it.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Reads {
-    /// Release 0.1.0.
-    Compact,
-    /// Release 0.1.1.
-    Names,
-    /// Release 0.1.2: lists of bytes in values with names, too.
-    ByteLists,
-    /// Packed values, too.
-    All,
-}
-
-/// The other encodings of a message. Few messages have any, so this is one word.
+/// What a message needs for its shorter forms. Few messages have any, so this is one word.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Substitutes(Option<Arc<Forms>>);
 
 #[derive(Debug, Clone, Default)]
 struct Forms {
-    /// The values that have other encodings, each with its place.
-    values: Vec<(Range<usize>, Encodings)>,
+    /// The places of the values that may be packed.
+    values: Vec<Range<usize>>,
     /// The whole message. Rewriting it drops this form.
     compressed: Option<Compressed>,
-}
-
-/// The encodings of one value that needs names.
-#[derive(Debug, Clone)]
-pub(super) struct Encodings {
-    /// As release 0.1.1 reads it.
-    pub(super) named: Bytes,
-    pub(super) with_byte_lists: Option<Bytes>,
-    /// Present if only a reader with another version of the type could misread it.
-    pub(super) compact: Option<Bytes>,
-    /// The flags that make the streams in the value write their items with names.
-    pub(super) streams: Vec<Arc<AtomicBool>>,
-}
-
-impl Encodings {
-    /// Appends the encoding for this reader. If the message `is_too_long`, that is the shortest one.
-    pub(super) fn put(self, reads: Reads, is_too_long: bool, out: &mut EncodeBuffer) {
-        let is_long = self.named.len() >= PACKED_FROM;
-        // Release 0.1.1 sends such values without names itself, so their types must not change while it runs.
-        let wants_compact = reads == Reads::Compact || reads == Reads::Names && is_too_long;
-        let compact = if wants_compact { self.compact.as_ref() } else { None };
-        let named = match &self.with_byte_lists {
-            Some(shorter) if reads >= Reads::ByteLists => shorter,
-            _ => &self.named,
-        };
-        let start = out.len();
-        let packed = if reads == Reads::All && is_too_long && is_long { pack(named) } else { None };
-        match packed {
-            Some(packed) => out.put_bytes(packed.into()),
-            None => out.put_bytes_of(compact.unwrap_or(named)),
-        }
-        for is_named in &self.streams {
-            is_named.store(compact.is_none(), Ordering::Relaxed);
-        }
-        if is_long || self.compact.is_some() {
-            let range = start..out.len();
-            Arc::make_mut(out.substitutes.0.get_or_insert_default()).values.push((range, self));
-        }
-    }
 }
 
 impl Substitutes {
@@ -104,22 +43,35 @@ impl Substitutes {
     /// Forgets the values that do not end within this length.
     pub(super) fn truncate(&mut self, length: usize) {
         if let Some(all) = &mut self.0 {
-            Arc::make_mut(all).values.retain(|(range, _)| range.end <= length);
+            Arc::make_mut(all).values.retain(|range| range.end <= length);
         }
     }
 
-    /// Rewrites the values of `message` as [`Encodings::put`] does. Those from the position `shortest_from` on get their
-    /// shortest form.
+    /// Appends a value with names. It is packed if the message `is_too_long`, and can be packed later otherwise.
+    pub(super) fn put_named(message: &mut EncodeBuffer, named: Bytes, is_too_long: bool) {
+        if named.len() < PACKED_FROM {
+            message.put_slice(&named);
+        } else if is_too_long {
+            message.put_bytes(pack(&named).map_or(named, Bytes::from));
+        } else {
+            let start = message.len();
+            message.put_bytes(named);
+            let range = start..message.len();
+            Arc::make_mut(message.substitutes.0.get_or_insert_default()).values.push(range);
+        }
+    }
+
+    /// Packs the values of `message` from the position `start` on.
     #[cold]
-    pub(super) fn apply(message: &mut EncodeBuffer, reads: Reads, shortest_from: Option<usize>) {
+    pub(super) fn pack_from(message: &mut EncodeBuffer, start: usize) {
         let all = message.substitutes.0.take().map(Arc::unwrap_or_clone).unwrap_or_default();
         let before = std::mem::take(message).into_bytes();
         let mut copied = 0;
-        for (range, encodings) in all.values {
+        for range in all.values {
             message.put_bytes(before.slice(copied..range.start));
-            let is_too_long = shortest_from.is_some_and(|start| range.start >= start);
-            encodings.put(reads, is_too_long, message);
             copied = range.end;
+            let is_too_long = range.start >= start;
+            Self::put_named(message, before.slice(range), is_too_long);
         }
         message.put_bytes(before.slice(copied..));
     }

@@ -89,12 +89,12 @@ impl Trial {
         MET.try_with(|met| met.borrow().system.is_some() || !met.borrow().streams.is_empty()).unwrap_or(true)
     }
 
-    /// Notifies the streams that the value around them is sent with names. Returns their flags.
-    pub(super) fn choose_names() -> Vec<Arc<AtomicBool>> {
-        let streams = MET.try_with(|met| met.borrow().streams.clone()).unwrap_or_default();
-        for flag in &streams {
-            flag.store(true, Ordering::Relaxed);
-        }
-        streams
+    /// Notifies the streams that the value around them is sent with names.
+    pub(super) fn choose_names() {
+        let _ = MET.try_with(|met| {
+            for flag in &met.borrow().streams {
+                flag.store(true, Ordering::Relaxed);
+            }
+        });
     }
 }

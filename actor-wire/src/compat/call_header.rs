@@ -1,7 +1,7 @@
 //! The options in a `CallHeader`, which actor systems other than the node send.
 //!
-//! Its released form ends with an optional text for the trace. The caller's types and a credential follow the trace in that text,
-//! each on a line of its own. An earlier release takes a text with an unknown line for a malformed trace.
+//! It ends with an optional text for the trace. The caller's types and a credential follow the trace in that text,
+//! each on a line of its own.
 
 use crate::{Credential, TraceParent};
 
@@ -9,7 +9,7 @@ const TYPES: &str = "\ntypes ";
 /// The last line, because a credential may contain any text.
 const CREDENTIAL: &str = "\ncredential ";
 
-/// Returns the text for these options. With only a trace, it is that of all releases.
+/// Returns the text for these options.
 #[must_use]
 pub fn join_options(
     trace: Option<TraceParent>,

@@ -3,10 +3,8 @@
 //! A chain is a list of links. Links that stand for no call follow those of the calls: the metadata, the mark of a
 //! subscription's call, the id of a call that takes effect once, and the mark of a call in JSON, in this order.
 //!
-//! A credential stands before the list, behind a byte 0. An empty list is that byte alone, so more bytes behind a 0 are no
-//! chain of an earlier release. The session removes the credential for a peer that does not expect one.
-//!
-//! The mark of a follow-up stands before all that, and is removed in the same way.
+//! A credential stands before the list, behind a byte 0. An empty list is that byte alone, so more bytes behind a 0 are a
+//! credential. The mark of a follow-up stands before all that.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +18,6 @@ const METADATA: &str = "metadata ";
 /// The methods of the other links that stand for no call.
 const ONCE: &str = "exactly once";
 const JSON: &str = "json";
-/// Earlier releases take this one for metadata that no method reads.
 const LIVE: &str = "metadata distributed_actor.live";
 const POSTED: &str = "posted call";
 const STREAM: &str = "stream message";
@@ -89,24 +86,10 @@ pub fn has_credential(chain: &[u8]) -> bool {
     split_credential(chain).0.is_some()
 }
 
-/// Returns a chain for a peer that expects no mark of a follow-up.
-#[inline]
-#[must_use]
-pub fn without_follow_up(chain: &[u8]) -> &[u8] {
-    chain.strip_prefix(FOLLOW_UP).unwrap_or(chain)
-}
-
-/// Returns a chain for a peer that expects no credential, and so no mark of a follow-up either.
-#[inline]
-#[must_use]
-pub fn without_credential(chain: &[u8]) -> &[u8] {
-    split_credential(chain).1
-}
-
 /// Splits a chain into its credential and its links. A credential is a byte 0, a length of 16 bits, and the secret.
 #[inline]
 fn split_credential(chain: &[u8]) -> (Option<&[u8]>, &[u8]) {
-    let chain = without_follow_up(chain);
+    let chain = chain.strip_prefix(FOLLOW_UP).unwrap_or(chain);
     if let [0, low, high, rest @ ..] = chain
         && let Some((credential, links)) = rest.split_at_checked(u16::from_le_bytes([*low, *high]).into())
     {
@@ -194,7 +177,6 @@ mod tests {
         let links = b"\x04\x07\x01a\x01m\x00\x05north\x0fmetadata tenant\x03\x035 4\x0cexactly once\x00\x00\x04json";
         let chain = encode_chain(Some(calls()), &rare);
         assert_eq!(chain, [&b"\x00\x03\x00key"[..], links].concat());
-        assert_eq!(without_credential(&chain), links);
     }
 
     #[test]
@@ -209,17 +191,10 @@ mod tests {
                 ..RareFields::default()
             };
             let parent = (bits & 4 != 0).then(calls);
-            let links = parent.clone();
             let chain = encode_chain(parent.clone(), &written);
             let mut read = RareFields::default();
             assert_eq!(decode_chain(&chain, &mut read).unwrap(), parent.unwrap_or_default());
             assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 32, bits == 0));
-            let unmarked = RareFields { is_follow_up: false, ..written.clone() };
-            let plain = RareFields { credential: None, ..unmarked.clone() };
-            assert_eq!(without_follow_up(&chain), encode_chain(links.clone(), &unmarked));
-            if bits % 16 != 0 {
-                assert_eq!(without_credential(&chain), encode_chain(links, &plain));
-            }
             assert_eq!(read, written);
         }
     }
@@ -227,7 +202,7 @@ mod tests {
     #[test]
     fn a_chain_without_a_credential_stays_whole() {
         for chain in [&[][..], &[0], &[1, 0, 0, 0], &[0, 9, 0, 1]] {
-            assert_eq!(without_credential(chain), chain);
+            assert_eq!(split_credential(chain), (None, chain));
         }
     }
 }

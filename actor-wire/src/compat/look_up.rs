@@ -6,7 +6,7 @@ const SCHEME: &str = "entity://";
 /// The instance number in the answer of a node that does not run the entity, but knows the node that does.
 pub const ASK_THERE: u64 = 0;
 
-/// Stands in place of [`ASK_THERE`] if the node's address is withheld. Earlier releases make no difference between the two.
+/// Stands in place of [`ASK_THERE`] if the node's address is withheld.
 pub const ASK_THERE_IF_KNOWN: u64 = 1;
 
 /// Returns `true` if a look-up of this name is about entities, and not about a registered actor.

@@ -1,6 +1,6 @@
 //! What version 1 of the wire protocol has no field or variant for, and the forms in which it travels all the same.
 //!
-//! Released nodes expect these bytes. No other module knows them: the rest of the code sees fields and variants.
+//! These bytes are part of the protocol. No other module knows them: the rest of the code sees fields and variants.
 //!
 //! | what | travels as | file |
 //! |---|---|---|
@@ -18,6 +18,6 @@ mod refusal;
 
 pub use self::{call_header::*, chain::*, look_up::*, refusal::*};
 
-/// An instance number that no actor has. Nodes of all releases answer a watch of it at once, when they have served all
+/// An instance number that no actor has. A node answers a watch of it at once, when it has served all
 /// requests before it. Unlike a call, that needs no slot, credit or permission.
 pub const RECEIPT_INSTANCE: u64 = u64::MAX;

@@ -1,4 +1,4 @@
-//! Refusals that travel as other errors.
+//! Refusals that travel as other errors. Peers recognize them by their texts, so those must not change.
 
 use std::time::Duration;
 
@@ -75,8 +75,6 @@ pub fn pause_in(error: &SystemError) -> Option<Duration> {
 }
 
 /// Returns the error with which a node refuses an operation that it does not have.
-///
-/// Version 0.1.0 takes such an operation for a constructor, and all later nodes expect its error.
 #[must_use]
 pub fn unknown_operation(name: &str, node: NodeId) -> SystemError {
     SystemError::UnknownConstructor { constructor: name.into(), node, why: "it has no such operation".into() }

@@ -34,7 +34,7 @@ pub const OPERATIONS: [&str; 23] = [
     "export_entity",
     "import_entity",
     "delete_entity",
-    "watch_entity",
+    "watch_readers",
     "long_post",
     "post_senders",
     "open_posts",

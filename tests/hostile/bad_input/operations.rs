@@ -78,7 +78,7 @@ fn the_documentation_lists_every_operation_that_needs_permission() {
         assert!(in_code.remove(of_posts) && security.contains(&format!("`{of_posts}` as `")), "{of_posts}");
     }
     // The hook is asked for the subscribed method instead: see `a_peer_watches_only_with_a_method_that_it_may_call`.
-    assert!(in_code.remove("watch_entity") && in_code.remove("watch_readers"));
+    assert!(in_code.remove("watch_readers"));
     assert!(in_code.contains("snapshot"));
     assert_eq!(operations(security, "| `"), in_code);
     assert_eq!(operations(include_str!("../../../actor-transport/src/builder/mod.rs"), "| `"), in_code);

@@ -203,7 +203,6 @@ async fn a_peer_that_claims_the_id_of_another_does_not_throw_it_out() {
     }
     let mut hello = HelloConfig::new(client.id(), Limits::default());
     hello.expected = Some(server.id());
-    hello.sessions = u64::MAX;
     let (near, far) = duplex(4096);
     let mut raw = RawPeer::over(near.into());
     let (accepted, greeted) = tokio::join!(server.accept(far), raw.dial(hello));

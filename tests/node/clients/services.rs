@@ -66,13 +66,6 @@ async fn a_rolling_restart_loses_no_message() {
     roll(Switch::default(), &SERVERS[..1], |number| number % 3 > 0).await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_rolling_restart_of_servers_of_an_earlier_release_fails_no_call() {
-    let switch = Switch::default();
-    switch.wiring().hides_services = true;
-    roll(switch, &SERVERS, |_| false).await;
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn callers_on_several_threads_see_no_error_while_servers_restart_over_tcp() {
     let numbers = Numbers::default();
@@ -238,23 +231,6 @@ async fn calls_and_messages_reach_a_new_registration_at_once() {
         });
         assert_eq!(seen, old.seen().await);
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_new_registration_on_a_server_of_an_earlier_release_is_found_within_500_ms() {
-    let switch = Switch::default();
-    switch.wiring().hides_services = true;
-    let (server, old) = switch.server("switch://a").await;
-    let worker: ActorRef<Worker> = switch.client().await.service("switch://a", "worker").unwrap();
-    worker.note(1, Bytes::new()).await.unwrap();
-    server.unregister("worker");
-    server.register("worker", &server.spawn(Worker::default())).unwrap();
-    assert_eq!(worker.seen().await, Ok(vec![1]));
-    sleep(500 * MS).await;
-    assert_eq!(worker.seen().await, Ok(vec![]));
-    let ended = old.terminated();
-    drop(old);
-    tokio::time::timeout(100 * MS, ended).await.expect("the service keeps no actor alive");
 }
 
 #[tokio::test(start_paused = true)]

@@ -188,63 +188,6 @@ async fn a_call_outlasts_a_socket_that_the_operating_system_denies_for_a_moment(
     assert_eq!(client.service::<Shelf>(dial, "shop").unwrap().bump().await, Ok(1));
 }
 
-/// Returns a `Dial` whose server answers like one of version 0.1.4: it refuses a second connection, and says nothing of logins.
-fn dial_earlier_release(server: &Node, value: &'static str) -> Dial {
-    let server = server.clone();
-    Dial::with(move || {
-        let (near, one) = duplex(4096);
-        let (other, far) = duplex(4096);
-        tokio::spawn(server.accept(far).as_guest().with(value));
-        tokio::spawn(copy_without_user(one, other));
-        ready(io::Result::Ok(near))
-    })
-}
-
-/// Gives the extension `user` of the server's hello a tag that no node knows.
-async fn copy_without_user(client: DuplexStream, server: DuplexStream) {
-    const NO_USER: [u8; 10] = [9, 8, 0, 0, 0, 0, 0, 0, 0, 0];
-    const HELLO: u8 = 1;
-    let (mut from_client, mut to_client) = split(client);
-    let (mut from_server, mut to_server) = split(server);
-    let answers = async {
-        loop {
-            let mut head = [0; 10];
-            from_server.read_exact(&mut head).await?;
-            let mut body = vec![0; u16::from_le_bytes([head[4], head[5]]).into()];
-            from_server.read_exact(&mut body).await?;
-            let is_hello = body[0] == HELLO;
-            if is_hello {
-                let tag = body.windows(NO_USER.len()).rposition(|bytes| bytes == NO_USER).unwrap();
-                body[tag] = 127;
-                head[6..].copy_from_slice(&crc32fast::hash(&body).to_le_bytes());
-            }
-            to_client.write_all(&[&head[..], &body].concat()).await?;
-            if is_hello {
-                return copy(&mut from_server, &mut to_client).await;
-            }
-        }
-    };
-    tokio::select! {
-        biased;
-        _ = answers => {}
-        _ = copy(&mut from_client, &mut to_server) => {}
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn two_dials_to_an_earlier_release_share_a_connection_while_one_of_them_uses_it() {
-    let scene = Scene::begin().await;
-    scene.server.register("desk", &scene.server.spawn(Desk)).unwrap();
-    let client = Node::builder().start().await.unwrap();
-    let desk = |value| client.service::<Desk>(dial_earlier_release(&scene.server, value), "desk").unwrap();
-    let first = desk("first");
-    assert_eq!(first.value().await.unwrap(), "first");
-    let second = desk("second");
-    assert_eq!(second.value().await.unwrap(), "first");
-    drop((first, second));
-    assert_eq!(desk("third").value().await.unwrap(), "third");
-}
-
 struct Desk;
 
 #[distributed_actor]

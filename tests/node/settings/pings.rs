@@ -75,8 +75,8 @@ async fn a_silence_that_was_chosen_beside_rare_pings_stays() {
     assert!(client.watch_node(server.id()).await.to_string().contains("silent for 7000 ms"));
 }
 
-/// Returns how many pings and probes a peer gets in this time. Its hello is that of the first release.
-async fn sent_to_an_earlier_release(own: Limits, time: Duration, answers: bool) -> [usize; 2] {
+/// Returns how many pings and probes a peer gets in this time. Its hello has the default limits.
+async fn sent_to_a_peer(own: Limits, time: Duration, answers: bool) -> [usize; 2] {
     let memory = MemoryTransport::new();
     let node = Node::builder().transport(memory.clone()).limits(own).listen("mem://node").start().await.unwrap();
     let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
@@ -98,8 +98,8 @@ async fn sent_to_an_earlier_release(own: Limits, time: Duration, answers: bool) 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_peer_of_an_earlier_release_gets_no_more_pings_and_probes_than_it_accepts() {
-    assert_eq!(sent_to_an_earlier_release(eager(10 * MS, 50 * MS), 10 * SECOND, true).await, [88, 0]);
+async fn a_peer_gets_no_more_pings_than_it_accepts_and_a_probe_every_three_seconds() {
+    assert_eq!(sent_to_a_peer(eager(10 * MS, 50 * MS), 10 * SECOND, true).await, [88, 0]);
     // A peer that was frozen for this long reads all of them at once.
-    assert_eq!(sent_to_an_earlier_release(eager(SECOND, Duration::MAX), 86_400 * SECOND, false).await, [11, 9000]);
+    assert_eq!(sent_to_a_peer(eager(SECOND, Duration::MAX), 3600 * SECOND, false).await, [11, 1196]);
 }

@@ -96,6 +96,7 @@ impl Scene {
         let node = builder.transport(memory.clone()).listen("mem://node").start().await.unwrap();
         let archive = node.spawn(Archive::default());
         let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
+        let features = features | feature::REQUIRED;
         peer.dial(HelloConfig { features, ..HelloConfig::new(PEER, Limits::default()) }).await.unwrap();
         peer.define(0, MethodInfo::find("compression::Archive::store").unwrap()).await.unwrap();
         Self { node, archive, peer, calls: 0 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use actor_testkit::{Network, RawPeer, seeds};
-use actor_transport::protocol::{Frame, HelloConfig, feature};
+use actor_transport::protocol::{Frame, HelloConfig};
 use actor_wire::OnDrop;
 use distributed_actor::{
     ActorId, ActorRef, Limits, MemoryTransport, Node, NodeBuilder, NodeId, Outcome, distributed_actor,
@@ -322,36 +322,27 @@ async fn only_a_call_with_its_methods_deadline_to_an_actor_that_has_replied_is_a
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_peer_of_an_earlier_release_gets_a_follow_up_without_its_mark() {
-    const FOLLOW_UPS: u64 = 1 << 16;
+async fn the_mark_of_a_follow_up_stands_before_its_credential() {
     let credential = [&[0, TOKEN.len() as u8, 0], TOKEN.as_bytes()].concat();
-    // Each chain goes on with its one link.
-    let fronts = [
-        (0, [&[0x80, 0], &credential[..], &[1]].concat()),
-        (FOLLOW_UPS, [&credential[..], &[1]].concat()),
-        (FOLLOW_UPS | feature::CREDENTIALS, vec![1]),
-    ];
-    for (lacking, front) in fronts {
-        let memory = MemoryTransport::new();
-        let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
-        let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
-        let mut hello = HelloConfig::new(NodeId::from_bits(7), Limits::default());
-        hello.features = feature::ALL & !lacking;
-        peer.dial(hello).await.unwrap();
-        let backend = ActorRef::remote(&node, ActorId::new(NodeId::from_bits(7), 1));
-        let shop = node.spawn(Shop::new(&backend, 2));
-        let mut chains = Vec::new();
-        let serve = async {
-            while chains.len() < 2 {
-                let received = peer.receive().await.unwrap().unwrap();
-                if let Frame::Call { id, request } = received.frame().unwrap() {
-                    chains.push(request.chain.to_vec());
-                    peer.send(&Frame::Reply { id, thrown: false, total: None, payload: &[] }).await.unwrap();
-                }
+    // The chain goes on with its one link.
+    let front = [&[0x80, 0], &credential[..], &[1]].concat();
+    let memory = MemoryTransport::new();
+    let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
+    let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
+    peer.dial(HelloConfig::new(NodeId::from_bits(7), Limits::default())).await.unwrap();
+    let backend = ActorRef::remote(&node, ActorId::new(NodeId::from_bits(7), 1));
+    let shop = node.spawn(Shop::new(&backend, 2));
+    let mut chains = Vec::new();
+    let serve = async {
+        while chains.len() < 2 {
+            let received = peer.receive().await.unwrap().unwrap();
+            if let Frame::Call { id, request } = received.frame().unwrap() {
+                chains.push(request.chain.to_vec());
+                peer.send(&Frame::Reply { id, thrown: false, total: None, payload: &[] }).await.unwrap();
             }
-        };
-        let (ordered, ()) = tokio::join!(shop.order(1), serve);
-        assert!(ordered.is_ok() && chains[1].starts_with(&front), "{ordered:?}, {chains:?}");
-        assert_eq!(chains[0] == chains[1], lacking != 0);
-    }
+        }
+    };
+    let (ordered, ()) = tokio::join!(shop.order(1), serve);
+    assert!(ordered.is_ok() && chains[1].starts_with(&front), "{ordered:?}, {chains:?}");
+    assert_eq!(chains[0], chains[1][2..]);
 }

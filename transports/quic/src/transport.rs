@@ -25,8 +25,7 @@ const UNVALIDATED_MAX: usize = 128;
 /// A node's port is free when it has closed or shut down. After `close`, the packets that the network loses are not sent again.
 ///
 /// Messages above 16 KiB travel apart from small ones, on eight QUIC streams in each direction. A connection carries up to
-/// 28 MiB in a round trip. It ends after 15 minutes of silence, even if `Limits::silence_max` is longer. With a node of 0.1.5
-/// or earlier, it does so after 10 s.
+/// 28 MiB in a round trip. It ends after 15 minutes of silence, even if `Limits::silence_max` is longer.
 ///
 /// If a node refuses a peer's certificate, it sends the reason in a single packet. If that is lost, the peer sees only
 /// that the connection was reset.
@@ -44,7 +43,7 @@ const UNVALIDATED_MAX: usize = 128;
 /// host does not quote the packet in its report. By default, Linux sends another host six reports at once, and then one in a second.
 ///
 /// A firewall that rejects packets looks like a crash. So can a NAT that closes a client's port and gives it another, if the
-/// round trip takes over 100 ms, if the client is paused or offline at that moment, or if it is of 0.1.5 or earlier.
+/// round trip takes over 100 ms, or if the client is paused or offline at that moment.
 /// For such clients, use [`ignore_icmp`](Self::ignore_icmp).
 #[derive(Debug, Clone)]
 pub struct QuicTransport {

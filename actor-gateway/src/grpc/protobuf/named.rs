@@ -316,6 +316,12 @@ impl<'de> Visitor<'de> for Anything {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Tree, A::Error> {
+        // Only a long list of bytes knows its length. A tree for each of its bytes would take 32 times the memory.
+        if elements.size_hint().is_some() {
+            return std::iter::from_fn(|| elements.next_element().transpose())
+                .collect::<Result<_, _>>()
+                .map(Tree::Bytes);
+        }
         std::iter::from_fn(|| elements.next_element().transpose()).collect::<Result<_, _>>().map(Tree::List)
     }
 

@@ -130,7 +130,7 @@ async fn names_are_made_distinct_and_keep_their_numbers() {
     };
     assert_eq!(value("Priority", "PRIORITY_UNSPECIFIED"), Some(number("Unspecified")));
     assert_eq!(value("Currency", "CURRENCY_USD"), Some(number("USD")));
-    assert_eq!(value("Currency", "CURRENCY_U_S_D"), Some(number("USD")));
+    assert_eq!(value("Currency", "CURRENCY_U_S_D"), None);
     assert_eq!(value("Currency", "CURRENCY_IN_PROGRESS"), Some(number("IN_PROGRESS")));
     let odd = pool.get_message_by_name("job_queue.Odd").unwrap();
     for name in ["名前", "住所", "a\u{1}\"\\\n", "user_id", "userId"] {

@@ -198,7 +198,7 @@ async fn pieces_that_no_gateway_would_send_are_refused_without_a_panic() {
     assert!(refused > 1000, "{refused}");
 }
 
-/// Returns a zoo on a node that seems not to take JSON, as those of the first release do not.
+/// Returns a zoo on a node that seems not to take JSON, like one in a web page.
 pub(super) async fn released() -> Site {
     let there = start("there", |node| node).await;
     there.register("zoo", &there.spawn(Zoo)).unwrap();

@@ -168,20 +168,9 @@ fn a_header_survives_its_encoding() {
     assert_eq!((parent.call(), parent.metadata_value("tenant")), (9, Some("a")));
 }
 
-/// The header as releases up to 0.1.4 have it.
-#[derive(serde::Serialize, serde::Deserialize, Debug, PartialEq)]
-struct ReleasedHeader {
-    timeout: Duration,
-    chain: Vec<distributed_actor::system::ChainLink>,
-    trace: Option<String>,
-}
-
 #[tokio::test(start_paused = true)]
-async fn a_header_carries_the_credential_and_keeps_its_released_form() {
-    fn reread<T>(context: &DecodeContext) -> T
-    where
-        Postcard: Codec<T>,
-    {
+async fn a_header_carries_the_credential() {
+    fn reread(context: &DecodeContext) -> CallHeader {
         let mut bytes = encode_result::<Postcard, CallHeader>("", &LAST_HEADER.take().unwrap()).unwrap();
         let header = Postcard::decode(&mut bytes, context).unwrap();
         assert!(bytes.is_empty());
@@ -202,12 +191,6 @@ async fn a_header_carries_the_credential_and_keeps_its_released_form() {
         assert_eq!(IncomingCall::from(header).trace.unwrap().trace_id(), trace.trace_id());
 
         signed.hello(String::new()).send().unwrap();
-        assert_eq!(reread::<CallHeader>(&context).credential(), Some(secret));
-
-        signed.hello(String::new()).await.unwrap();
-        assert_eq!(reread::<ReleasedHeader>(&context).chain, []);
+        assert_eq!(reread(&context).credential(), Some(secret));
     }
-
-    plain.hello(String::new()).await.unwrap();
-    assert_eq!(reread::<ReleasedHeader>(&context), ReleasedHeader { timeout: 10 * SECOND, chain: vec![], trace: None });
 }

@@ -7,7 +7,6 @@ use actor_core::{
     MethodInfo, NameTable, PostAddress, Signature, SystemError,
 };
 use actor_entity::{Attempt, Delivery, EntityId, Receipt};
-use actor_wire::{Reads, compat::is_unknown_operation};
 use bytes::Bytes;
 
 use super::{
@@ -64,10 +63,7 @@ impl EntitySystem for Node {
     }
 
     /// Returns the arguments of a post as they are saved. Fails if they contain a stream or an ordinary actor.
-    fn stored_arguments(
-        &self,
-        NodeEncoder { mut body, references, failed, .. }: NodeEncoder,
-    ) -> Result<Bytes, Box<str>> {
+    fn stored_arguments(&self, NodeEncoder { body, references, failed, .. }: NodeEncoder) -> Result<Bytes, Box<str>> {
         let passing = references.iter().flatten().find_map(|passed| match passed {
             Passed::Actor { id, .. } if id.is_entity() => None,
             Passed::ForGuest(_) => None,
@@ -75,8 +71,6 @@ impl EntitySystem for Node {
             Passed::Departing(_) | Passed::Arriving(_) => Some("a stream"),
         });
         let refusal = passing.map(|what| format!("a post cannot contain {what}, which ends with its process").into());
-        // Release 0.1.2 may receive the post, or load it. A long one travels in parts.
-        body.adapt_to(Reads::ByteLists);
         match failed.or(refusal) {
             Some(why) => Err(why),
             None => Ok(body.into_bytes()),
@@ -130,12 +124,8 @@ async fn send(link: Arc<PeerLink>, to: PostAddress, mut delivery: Delivery) -> R
     let request = (to, delivery);
     match POST.ask_within(&link, &request, Delivery::TIME_MAX).await {
         // Posts that have run are recognized, so the delivery can be repeated for its receipt.
-        Err(too_long @ (SystemError::MessageTooLarge { .. } | SystemError::ReplyTooLarge { .. })) => {
-            match transfer::ask(&LONG_POST, &link, &request).await {
-                // The peer is of version 0.1.1.
-                Err(error) if is_unknown_operation(&error) => Err(too_long),
-                answer => answer,
-            }
+        Err(SystemError::MessageTooLarge { .. } | SystemError::ReplyTooLarge { .. }) => {
+            transfer::ask(&LONG_POST, &link, &request).await
         }
         answer => answer,
     }

@@ -13,7 +13,6 @@ use crate::{
         calls::operation::{Needs, Operation, Permission, Responder},
         extension::Extension,
     },
-    protocol::feature::REMINDERS,
 };
 
 /// How long a member may take to answer. Its entities are passed again if they are still due.
@@ -56,9 +55,8 @@ pub(crate) fn pass_reminders(inner: &Arc<Inner>, kind: &str, ids: &[EntityId]) -
     let requests = keys.into_iter().filter_map(|(member, keys)| {
         let link = inner.link_by_id(member).ok()?;
         let due = (kind.to_owned(), keys);
-        // A member without this feature gets no request, and reads the store itself.
-        let features = link.features()?;
-        if features & REMINDERS == 0 {
+        // A member that is not connected gets no request, and reads the store itself.
+        if !link.is_attached() {
             return None;
         }
         let request: BoxFuture<'static, ()> = Box::pin(async move {

@@ -257,14 +257,12 @@ where
     }
 }
 
-/// Replaces the error for an unknown operation with one that says why the node may lack it.
+/// Replaces the error for an unknown operation with one that says why the node lacks it.
 fn explain(error: SystemError, id: &EntityId, node: NodeId) -> SystemError {
     if !is_unknown_operation(&error) {
         return error;
     }
-    let why = format!(
-        "node {node} has no operations on entities, or not this one: it is of an earlier version, or lacks the feature"
-    );
+    let why = format!("node {node} has no operations on entities, because it was built without the feature `entities`");
     SystemError::Storage { actor: id.to_string().into(), why: why.into(), outcome: Outcome::NotExecuted }
 }
 

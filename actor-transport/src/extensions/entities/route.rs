@@ -19,7 +19,7 @@ use super::{
     table::{Entities, table_name},
 };
 use crate::node::{
-    Inner, Node, PeerLink,
+    Inner, Node,
     calls::{
         here::run_here,
         passing::Passed,
@@ -91,13 +91,8 @@ impl Route for Entities {
         TargetName { name: None, key: self.id_of(id.node()).map(|entity| entity.key().into()) }
     }
 
-    fn send_references(
-        &self,
-        link: &PeerLink,
-        references: &mut Vec<Passed>,
-        names: &mut EntityNames,
-    ) -> Result<(), Box<str>> {
-        name_entities(link, references, names)
+    fn send_references(&self, references: &mut Vec<Passed>, names: &mut EntityNames) {
+        name_entities(references, names);
     }
 
     fn is_open_to_guests(&self, id: &ActorId) -> bool {

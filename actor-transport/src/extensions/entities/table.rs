@@ -3,7 +3,7 @@
 use std::{
     any::TypeId,
     collections::{BTreeMap, HashMap, VecDeque},
-    sync::{Arc, Mutex, atomic::AtomicUsize},
+    sync::{Arc, Mutex},
     time::Instant,
 };
 
@@ -40,7 +40,7 @@ pub(crate) struct HostedType {
     /// `false` if the store belongs to this node alone.
     pub(crate) is_shared: bool,
     pub(crate) is_open_to_guests: bool,
-    /// The kind by which nodes of version 0.1.0 ask for it, if that is another one.
+    /// The kind that it has in states and references which version 0.1.0 has stored, if that is another one.
     pub(crate) former_kind: Option<&'static str>,
     pub(crate) host: Arc<dyn AnyHost<Node>>,
 }
@@ -162,20 +162,12 @@ fn in_name_table(node: NodeId) -> Option<EntityId> {
 #[derive(Default)]
 pub(crate) struct Introduced {
     routes: Mutex<VecDeque<Arc<Whereabouts>>>,
-    /// The number of entities that this node has counted in its messages to the peer before there was a connection.
-    early: AtomicUsize,
 }
 
 /// The number of introductions that a peer's session remembers. Beyond it, the peer forgets them, and sends them anew.
 const INTRODUCED_MAX: usize = 4096;
 
 impl Introduced {
-    /// Counts the entities of a message that is sent before there is a connection. Returns `false` once the total is
-    /// more than the session can introduce. The caller then appends their names to the message instead.
-    pub(crate) fn has_early_room(&self, count: usize) -> bool {
-        self.early.fetch_add(count, std::sync::atomic::Ordering::Relaxed).saturating_add(count) <= INTRODUCED_MAX
-    }
-
     /// Keeps an entity that the peer has introduced. If there are too many, the oldest one makes way.
     pub(crate) fn add(&self, route: Arc<Whereabouts>) {
         let mut introduced = lock(&self.routes);

@@ -35,7 +35,7 @@ impl Node {
     /// key would run. If the request records, the node also measures the round trips for its next snapshot.
     ///
     /// # Errors
-    /// As [`snapshot_of`](Self::snapshot_of), whose permission it needs. A node of version 0.1.0 refuses the request.
+    /// As [`snapshot_of`](Self::snapshot_of), whose permission it needs.
     pub async fn diagnose(&self, node: NodeId, request: &SnapshotRequest) -> Result<Diagnosis, SystemError> {
         if node == self.inner.id {
             return Ok(diagnose(&self.inner, request).await);

@@ -25,7 +25,7 @@ impl Node {
         Inspection::of(&self.inner).gateways.clone()
     }
 
-    /// Returns the figures of the gateways of another node, or of this one. Nodes up to version 0.1.2 refuse the request.
+    /// Returns the figures of the gateways of another node, or of this one.
     #[doc(hidden)]
     pub async fn gateway_report(&self, node: NodeId) -> Result<Option<GatewayReport>, SystemError> {
         if node == self.inner.id {

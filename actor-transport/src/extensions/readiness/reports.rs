@@ -12,7 +12,6 @@ use super::Readiness;
 use crate::{
     extensions::inspect::health::{is_ready, may_change_by_itself},
     node::{Inner, PeerLink, extension::Extension},
-    protocol::feature,
 };
 
 /// The first and only byte of each system message.
@@ -20,7 +19,7 @@ const QUESTION: u8 = 64;
 const READY: u8 = 65;
 const NOT_READY: u8 = 66;
 
-/// What a server has last reported. One of an earlier release reports nothing, and so counts as ready.
+/// What a server has last reported. It counts as ready until it has.
 #[derive(Default)]
 pub(crate) struct ServerReadiness {
     is_asked: AtomicBool,
@@ -32,8 +31,7 @@ impl ServerReadiness {
     pub(crate) fn ask(inner: &Arc<Inner>, link: Option<&Arc<PeerLink>>) -> Arc<Self> {
         let Some(link) = link else { return ask_own(inner) };
         let readiness = link.state::<Self>();
-        let has_feature = link.features().is_some_and(|features| features & feature::READINESS != 0);
-        if has_feature && !readiness.is_asked.load(Ordering::Relaxed) {
+        if !readiness.is_asked.load(Ordering::Relaxed) {
             readiness.is_asked.store(send(link, QUESTION), Ordering::Relaxed);
         }
         readiness

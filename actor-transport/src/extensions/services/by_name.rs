@@ -30,7 +30,7 @@ impl Node {
     ///   senders have noticed, which takes about 750 ms. It then has its drain time to run them: up to 1,024 for each
     ///   client. The rest become dead letters there.
     /// - **Order** holds among the references with the same addresses and name, while one of them exists. It does not hold
-    ///   with other references to the same actor. If a server of version 0.1.4 or later shuts down, later requests wait
+    ///   with other references to the same actor. If a server shuts down, later requests wait
     ///   until its actor has begun the earlier calls, and could begin a call after the earlier messages. They may time out
     ///   meanwhile. A server that loses the name or its connection
     ///   may still run earlier requests while the next one runs later ones.
@@ -39,11 +39,7 @@ impl Node {
     /// - **Streams** end with their connection. Call again for a new one. A call with a stream among its arguments is
     ///   sent only once.
     /// - **A copy in a message** carries the addresses and the name. Its receiver connects by itself, with its own
-    ///   transports and certificates. On a node of version 0.1.2 or earlier, calls through the copy fail with
-    ///   `UnknownNode`.
-    ///
-    /// A server of version 0.1.2 or earlier is asked again every 500 ms while it is called. Within that time, a call may
-    /// reach an actor that has lost the name, and a message may become a dead letter there.
+    ///   transports and certificates.
     ///
     /// The reference keeps no actor alive. Its id belongs to no node, and is the same for the same addresses and name.
     ///
@@ -79,8 +75,7 @@ impl Node {
     /// - **Streams** end with their connection. A call with a stream among its arguments is sent only once.
     /// - **Monitors and links** only log a warning, and `kill` fails with `Unauthorized`. `stop` and `terminated` do
     ///   nothing, and return `NodeLost` with the reason.
-    /// - **A copy in a message** carries the addresses and the name, and its receiver connects by itself. On a node of
-    ///   version 0.1.5 or earlier, calls through the copy fail with `UnknownNode`. The servers may be of any version.
+    /// - **A copy in a message** carries the addresses and the name, and its receiver connects by itself.
     ///
     /// The reference keeps no actor alive. It does not equal a service with the same addresses. Keep it, or a clone: what
     /// it has learned of its servers ends with the last one.

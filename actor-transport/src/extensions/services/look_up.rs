@@ -1,16 +1,9 @@
 //! Asks one server for the actor that has a name, and sends requests to that actor.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    task::Waker,
-    time::Duration,
-};
+use std::{sync::Arc, task::Waker, time::Duration};
 
 use actor_core::{ActorId, Outcome, SystemError};
-use actor_wire::{IN_PAGE, Instant, compat::is_unknown_operation, now};
+use actor_wire::{IN_PAGE, Instant, now};
 
 use super::{
     causes::not_reached,
@@ -20,7 +13,7 @@ use super::{
 use crate::extensions::readiness::reports::ServerReadiness;
 use crate::node::{
     Node, PeerLink,
-    actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type},
+    actors::lookup::{hashes_of, naming_type},
     calls::{
         here::run_here,
         request::{Request, RequestLogin},
@@ -50,8 +43,6 @@ pub(super) struct Answer {
 /// What a server has promised with its answer.
 #[derive(Clone, Copy)]
 enum Promise {
-    /// Nothing, because it is of version 0.1.2 or earlier. The actor may lose the name unnoticed.
-    Nothing,
     /// The id stands for whichever actor has the name.
     Name,
     /// In addition, the server accepts requests for [`TRUST_TIME`], even if it shuts down.
@@ -64,10 +55,6 @@ pub(super) enum Pace {
     Shared,
     AtOnce,
 }
-
-/// Set for a link to a node of version 0.1.2 or earlier.
-#[derive(Default)]
-struct KnowsNoServices(AtomicBool);
 
 impl Answer {
     /// Returns `false` if the connection has ended, or if an actor of this node has lost the name.
@@ -93,7 +80,7 @@ impl Answer {
             // A call can be repeated if the server refuses it. Other requests cannot, so they need `NameAndTime`.
             Promise::Name | Promise::NameAndTime if kind == RequestKind::Call => Some(Duration::MAX),
             Promise::Name => None,
-            _ => Some(TRUST_TIME.saturating_sub(now().saturating_duration_since(self.asked_at))),
+            Promise::NameAndTime => Some(TRUST_TIME.saturating_sub(now().saturating_duration_since(self.asked_at))),
         }
     }
 }
@@ -137,10 +124,10 @@ impl Role {
                 node.remember_link(link);
                 self.ask_peer(link, methods, sends_messages).await
             }
-            None => offer::find(inner, name, &methods).map(|id| (id, Promise::for_client(sends_messages))),
+            None => offer::find(inner, name, &methods),
         };
-        let (actor, promise) =
-            found.map_err(|error| naming_type(error, expected.map_or("", |expected| expected.name)))?;
+        let promise = Promise::for_client(sends_messages);
+        let actor = found.map_err(|error| naming_type(error, expected.map_or("", |expected| expected.name)))?;
         let to = Destination { actor, node: Arc::new(node) };
         let round_trip = now().saturating_duration_since(asked_at);
         Ok(Answer { to, link: link.cloned(), asked_at, round_trip, promise, readiness })
@@ -183,31 +170,17 @@ impl Role {
         }
     }
 
-    /// Asks a peer for the actor that has the name, and returns its id and what the peer promises. `methods` are the
-    /// hashes of the expected methods. A peer without the operation for services gets ordinary look-ups from then on.
+    /// Asks a peer for the actor that has the name. `methods` are the hashes of the expected methods.
     async fn ask_peer(
         &self,
         link: &Arc<PeerLink>,
         methods: Vec<u64>,
         sends_messages: bool,
-    ) -> Result<(ActorId, Promise), SystemError> {
-        let name = &self.name;
-        let is_former = link.state::<KnowsNoServices>();
+    ) -> Result<ActorId, SystemError> {
         // A short timeout for calls does not mean that a slow answer is useless.
         let time = self.inner.settings.call_timeout.max(self.inner.limits.dial_time_max);
-        if !is_former.0.load(Ordering::Relaxed) {
-            let promise = Promise::for_client(sends_messages);
-            match LOOK_UP_SERVICE.ask_within(link, &(name.clone(), methods.clone(), sends_messages), time).await {
-                Err(error) if is_unknown_operation(&error) || matches!(error, SystemError::UnknownMethod { .. }) => {
-                    is_former.0.store(true, Ordering::Relaxed);
-                }
-                found => return found.map(|number| (ActorId::new(link.peer(), number), promise)),
-            }
-        }
-        let id = LOOK_UP.ask_within(link, &Sought(name.clone(), Some(methods)), time).await?;
-        // Released, so that an actor which loses the name can end.
-        drop(link.hold(&link.check_found(id)?));
-        Ok((id, Promise::Nothing))
+        let number = LOOK_UP_SERVICE.ask_within(link, &(self.name.clone(), methods, sends_messages), time).await?;
+        Ok(ActorId::new(link.peer(), number))
     }
 }
 

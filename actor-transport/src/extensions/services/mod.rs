@@ -25,7 +25,7 @@ use self::{
 };
 use crate::{
     node::{
-        Inner, Node, PeerLink,
+        Inner, Node,
         actors::lent::KeepAlive,
         calls::{
             operation::Handler,
@@ -37,7 +37,6 @@ use crate::{
         extension::{Extension, Route, ShutdownStep},
         forwarder::{Locator, forward_request},
     },
-    protocol::feature::ENTITY_NAMES,
     weak_table::WeakTable,
 };
 
@@ -210,24 +209,17 @@ impl Route for Services {
         !is_of_replicas(id)
     }
 
-    /// Takes the services out of `references`, because they are not lent. A peer that reads names gets their
-    /// descriptions instead, and finds the actors itself.
-    fn send_references(
-        &self,
-        link: &PeerLink,
-        references: &mut Vec<Passed>,
-        names: &mut EntityNames,
-    ) -> Result<(), Box<str>> {
+    /// Takes the services out of `references`, because they are not lent. The peer gets their descriptions instead, and
+    /// finds the actors itself.
+    fn send_references(&self, references: &mut Vec<Passed>, names: &mut EntityNames) {
         for passed in references.extract_if(.., |passed| matches!(passed, Passed::Actor { id, .. } if self.claims(id)))
         {
             if let Passed::Actor { id, keep: Some(KeepAlive::Routed(kept)) } = passed
                 && let Some(HeldRole(shared)) = kept.downcast_ref()
-                && link.features().is_none_or(|features| features & ENTITY_NAMES != 0)
             {
                 names.insert(id.node(), &shared.role().description());
             }
         }
-        Ok(())
     }
 
     fn guest_behind(&self, id: &ActorId) -> Option<NodeId> {

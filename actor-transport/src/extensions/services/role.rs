@@ -24,8 +24,7 @@ const REPLICAS_INSTANCE: u64 = 0x5e72 << 48;
 const ADDRESSES_MAX: usize = 64;
 /// Maximum number of addresses of replicas whose list comes from a program's discovery.
 pub(super) const SERVERS_MAX: usize = 1024;
-/// Follows the addresses in a description if each has several servers behind it. Version 0.1.6 takes it for an address that it
-/// cannot dial, and uses the others.
+/// Follows the addresses in a description if each has several servers behind it.
 const BEHIND_MARK: &str = "behind://each";
 
 /// A name, and the addresses at which an actor may have that name.

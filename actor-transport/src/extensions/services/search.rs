@@ -85,7 +85,6 @@ impl Locator for Service {
     fn await_former<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let Some(link) = inner.peers.attached(former.node()) else { return };
-            // An earlier release refuses this at once. That still helps: its refusals of earlier requests arrive first.
             let number = former.instance();
             let header = Header::new(inner.settings.call_timeout_max);
             let _ = LEAVE_SERVICE.ask_behind(&link, Some(number), &number, &header).await;

@@ -297,7 +297,7 @@ impl LentActors {
         for ((id, version), holds) in asked.iter().zip(holds) {
             let Some(loan) = loans.get_mut(id).filter(|loan| loan.version == *version) else { continue };
             if *holds {
-                // The count may be 0 although a guest of version 0.1.5 has a reference, if its release was for an earlier loan.
+                // The count may be 0 although the peer has a reference, if it has sent a release with the count 0.
                 if loan.references.total() == 0 {
                     loan.references.add(EARLIER_LINK);
                 }

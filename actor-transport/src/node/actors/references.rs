@@ -304,7 +304,7 @@ impl PeerLink {
         let entities = self.entities_to_lend(&references);
         let mut names = EntityNames::default();
         for route in self.inner.extensions.routes() {
-            route.send_references(self, &mut references, &mut names)?;
+            route.send_references(&mut references, &mut names);
         }
         if let Some(table) = names.to_table() {
             body.put_slice(table.bytes());

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{Outcome, SystemError};
+use actor_core::SystemError;
 use actor_wire::runtime;
 
 use super::{held::Tallies, lent::ReferenceCounts, tally::Tally};
@@ -34,13 +34,13 @@ pub(super) async fn report_releases(inner: Arc<Inner>) {
         for (peer, released) in inner.held.take_released() {
             // A peer that is not connected asks about its references when it is back.
             if let Some(link) = inner.peers.attached_or_guest(peer) {
-                report_to(link, released);
+                report_to(&link, released);
             }
         }
     }
 }
 
-fn report_to(link: Arc<PeerLink>, released: Tallies) {
+fn report_to(link: &Arc<PeerLink>, released: Tallies) {
     let mut present = Vec::new();
     let mut earlier = Vec::new();
     for (held, tally) in released {
@@ -54,26 +54,10 @@ fn report_to(link: Arc<PeerLink>, released: Tallies) {
         }
     }
     for batch in present.chunks(link.batch_length()) {
-        RELEASE.tell(&link, &batch.to_vec());
+        RELEASE.tell(link, &batch.to_vec());
     }
-    if !earlier.is_empty() {
-        link.inner.clone().run_until_closed(|_| report_earlier(link, earlier));
-    }
-}
-
-async fn report_earlier(link: Arc<PeerLink>, released: ReferenceCounts) {
-    for batch in released.chunks(link.batch_length()) {
-        let mut batch = batch.to_vec();
-        let Err(error) = RELEASE_EARLIER.ask(&link, &batch).await else { continue };
-        // Nodes up to version 0.1.5 refuse that, and would subtract the references from a new loan. A count of 0 is always
-        // safe: the lender then asks later whether this node still holds the actor.
-        for (id, count) in &mut batch {
-            let has_new_loan = link.inner.held.get(&link.held_id(id)).is_some_and(|held| held.is_from(link.key()));
-            if has_new_loan || error.outcome() != Outcome::NotExecuted {
-                *count = 0;
-            }
-        }
-        RELEASE.tell(&link, &batch);
+    for batch in earlier.chunks(link.batch_length()) {
+        RELEASE_EARLIER.tell(link, &batch.to_vec());
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{future::pending, sync::Arc};
 
 use actor_core::{ActorId, BoxFuture, Header, LinkSignal, NetworkError, Outcome, SystemError};
-use actor_wire::{compat::is_unknown_operation, now_or_never};
+use actor_wire::now_or_never;
 use tokio::sync::oneshot;
 
 use super::watch::{LinkingActors, WATCH, begin_watch};
@@ -219,11 +219,11 @@ fn begin_kill(node: &Node, target: &ActorId) -> Result<Killing, SystemError> {
     Ok(Box::pin(async move {
         let killed = asking.await;
         drop(watch);
-        killed.map_err(|error| if is_unknown_operation(&error) { cannot_kill() } else { error })
+        killed
     }))
 }
 
-/// Returns the error for an actor whose route or node does not support killing.
+/// Returns the error for an actor whose route does not support killing.
 fn cannot_kill() -> SystemError {
     SystemError::UnknownMethod { method: KILL.name().into() }
 }

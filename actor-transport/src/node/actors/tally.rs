@@ -39,7 +39,7 @@ impl Tally {
         }
     }
 
-    /// Subtracts references of any link. Borrowers up to version 0.1.5 report them in one sum.
+    /// Subtracts references of the latest link, and any further ones from those of earlier links.
     pub(super) fn subtract(&mut self, count: u64) {
         let of_link = count.min(self.on_link);
         self.on_link -= of_link;

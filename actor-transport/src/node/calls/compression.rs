@@ -9,7 +9,7 @@ use std::{ops::Range, sync::atomic::Ordering};
 
 use actor_core::{EncodeBuffer, SystemError};
 use actor_wire::{
-    OnDrop, Reads,
+    OnDrop,
     compression::{self, Compression, LENGTH_MIN},
 };
 use bytes::Bytes;
@@ -39,7 +39,7 @@ impl PeerLink {
             return;
         }
         // The session would rewrite a message that is too long, which drops the compressed form.
-        body.fit(Reads::All, limit);
+        body.fit(limit);
         if body.len() as u64 <= limit {
             let whole = 0..body.len();
             body.compress(algorithm, &[whole]);

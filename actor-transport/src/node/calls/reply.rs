@@ -215,16 +215,13 @@ impl NodeReply {
         }
     }
 
-    /// Sends an encoded result, or passes it to the `OnceReply`. The caller gets an error instead if the result is too long,
-    /// or if the peer cannot read its encoding.
+    /// Sends an encoded result, or passes it to the `OnceReply`. The caller gets an error instead if the result is too long.
     fn send(&mut self, thrown: bool, body: &mut EncodeBuffer) {
         self.answered = true;
         let key = match &self.kind {
             InboundKind::Call(key) => *key,
             InboundKind::Once(once) => {
-                let (reads, limit) =
-                    self.link.session.peek(|session| (session.reads(), session.agreed().message_length_max));
-                body.fit(reads, limit);
+                body.fit(self.link.session.peek(|session| session.agreed().message_length_max));
                 once.record(!thrown, &std::mem::take(body).into_bytes());
                 return self.note_if_late();
             }
@@ -237,7 +234,7 @@ impl NodeReply {
         let mut is_wanted = true;
         let is_taken = self.link.with_reply(|session| {
             is_wanted = session.is_wanted(key);
-            body.fit(session.reads(), session.agreed().message_length_max);
+            body.fit(session.agreed().message_length_max);
             let length = body.len() as u64;
             let mut limit = session.agreed().message_length_max;
             if length <= limit && !reply_room::admit(&self.link, self.method.hash, self.room.as_deref(), body.len()) {
@@ -245,11 +242,6 @@ impl NodeReply {
             }
             if length > limit {
                 let error = failure.insert(SystemError::ReplyTooLarge { length, limit });
-                return session.reply(key, Reply::System(error.clone()));
-            }
-            if let Err(error) = session.check_readable(body) {
-                let why = format!("it could not be encoded: {error}").into();
-                let error = failure.insert(SystemError::BadReply { method: self.method.name.clone(), why });
                 return session.reply(key, Reply::System(error.clone()));
             }
             session.reply_with(key, thrown, body)

@@ -2,13 +2,13 @@
 
 use std::{borrow::Cow, collections::HashMap};
 
-use actor_core::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, Mismatch, NodeId, Results, SystemError};
+use actor_core::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, Mismatch, Results, SystemError};
 use actor_wire::now;
 use bytes::Bytes;
 
 use super::encoded::WrittenArguments;
 use crate::{
-    node::{Node, PeerLink},
+    node::PeerLink,
     protocol::{RemoteMethod, ReplyBody, SCHEMA_LENGTH_MAX},
 };
 
@@ -64,13 +64,10 @@ impl CallerVersions {
         };
         self.length += schema.len();
         let written: Result<Option<WrittenArguments>, SystemError> = match MethodSchema::from_bytes(schema) {
-            Ok(theirs) => {
-                let may_send_names = link.with(|session| session.may_send_names());
-                match ours.accept_with(&theirs, may_send_names) {
-                    Ok(written) => Ok(Some(written.into())),
-                    Err(mismatch) => Err(refusal(method, info, &mismatch)),
-                }
-            }
+            Ok(theirs) => match ours.accept(&theirs) {
+                Ok(written) => Ok(Some(written.into())),
+                Err(mismatch) => Err(refusal(method, info, &mismatch)),
+            },
             Err(error) => Err(bad_arguments(method, &format!("the peer's types are not known: {error}"))),
         };
         self.compared.insert(versions, written.clone());
@@ -112,22 +109,6 @@ fn signature_mismatch(method: &RemoteMethod, info: &'static MethodInfo) -> Syste
 
 fn bad_arguments(method: &RemoteMethod, why: &str) -> SystemError {
     SystemError::BadArguments { method: method.name.clone(), why: why.into() }
-}
-
-impl Node {
-    /// Returns `false` if a peer is known not to read values with names, for a value that is encoded inside another one.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn may_send_names(&self, peer: NodeId) -> bool {
-        let reads_names = |link: &PeerLink| link.session.peek(|session| session.may_send_names());
-        match self.known_link(peer) {
-            Some(link) => reads_names(link),
-            None => {
-                let key = self.guest_at(peer).map_or(peer, |guest| guest.key());
-                self.inner.peers.any_link(key).is_none_or(|link| reads_names(&link))
-            }
-        }
-    }
 }
 
 impl PeerLink {

@@ -286,7 +286,7 @@ async fn shake_hands(
     let has_room = capacity == Capacity::Available;
     let is_given = terms.made_by == MadeBy::Program;
     let is_guest = terms.standing != Standing::Trusted;
-    let mut own = inner.hello(None, 0);
+    let mut own = inner.hello(None);
     own.addresses = inner.addresses_for(is_guest).iter().map(Address::to_string).collect();
     // A `silence_max` of its own is the only sign that a connection may be a serial line. Without one, the dialer may
     // make its next connection while this one is open.
@@ -338,7 +338,7 @@ async fn shake_hands(
                 // A serial line stays open when its nodes restart, so these may be frames of an old session. A refusal
                 // ends that session at the other end.
                 if is_given && matches!(error, HandshakeError::WrongMagic { .. }) {
-                    handshake = Handshake::listen(inner.hello(None, 0));
+                    handshake = Handshake::listen(inner.hello(None));
                     handshake.reject(&Reject::Malformed(error.to_string()));
                 }
                 inbound.refused(RefusedReason::Handshake(error));

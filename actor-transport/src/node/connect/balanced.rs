@@ -39,9 +39,9 @@ impl Inner {
         self.can_dial(&endpoint.address)?;
         self.connector.known_at.set_shared(&endpoint.address);
         let expected = if purpose == Purpose::Ask { Some(NO_NODE) } else { None };
-        let mut answer = connect(self, endpoint, expected, 0).await;
+        let mut answer = connect(self, endpoint, expected).await;
         if purpose == Purpose::Link && matches!(answer, Err(Failure::Duplicate)) {
-            answer = connect(self, endpoint, Some(NO_NODE), 0).await;
+            answer = connect(self, endpoint, Some(NO_NODE)).await;
         }
         let node = match answer {
             Ok(connection) => {

@@ -169,7 +169,7 @@ impl Inner {
     pub(crate) fn may_use(&self, link: &Arc<PeerLink>, address: &Address) -> bool {
         match (link.side(), self.connector.closures.get(address)) {
             // Only a dialer logs in.
-            (None | Some(Side::Acceptor { .. }), _) | (Some(Side::Dialer | Side::Uninformed), None) => true,
+            (None | Some(Side::Acceptor { .. }), _) | (Some(Side::Dialer), None) => true,
             (_, Some(closure)) => closure.may_use(link),
             (Some(Side::User(_)), None) => link.dialed.get().is_some_and(|(dialed, _)| dialed == address),
         }
@@ -194,9 +194,9 @@ impl Inner {
         }
         // No node has the id `NO_NODE`, so a dial that expects it fails with `Replaced` and the peer's real id.
         let expected = if self.peers.may_have_link_at(address) { Some(NO_NODE) } else { None };
-        let mut answer = connect(self, endpoint, expected, 0).await;
+        let mut answer = connect(self, endpoint, expected).await;
         if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
-            answer = connect(self, endpoint, Some(NO_NODE), 0).await;
+            answer = connect(self, endpoint, Some(NO_NODE)).await;
         }
         let node = match answer {
             Ok(connection) => {
@@ -239,7 +239,7 @@ impl Inner {
         };
         // A load balancer may not lead to the same node again.
         if (matches!(error, SystemError::NodeReplaced { .. }) || self.connector.known_at.is_shared(address))
-            && let Ok(connection) = connect(self, endpoint, None, 0).await
+            && let Ok(connection) = connect(self, endpoint, None).await
             && let Some(link) = self.adopt_at(endpoint, connection, None)
         {
             return Ok(link);
@@ -257,13 +257,13 @@ impl Inner {
             // attached later.
             let mut earlier = self.peers.links();
             earlier.retain(|link| link.is_attached());
-            let mut answer = connect(self, endpoint, None, 0).await;
+            let mut answer = connect(self, endpoint, None).await;
             // The peer refuses a second connection with its id if neither connection has a login (see
             // `refuse_duplicate`).
             let may_share = matches!(answer, Err(Failure::Replaced(_)));
             // Ask which node it is. That makes the peer's `accept` fail, so it happens only after a refusal.
             if matches!(answer, Err(Failure::Duplicate)) {
-                answer = connect(self, endpoint, Some(NO_NODE), 0).await;
+                answer = connect(self, endpoint, Some(NO_NODE)).await;
             }
             let node = match answer {
                 Ok(connection) => return self.adopt_at(endpoint, connection, Some(closure)).ok_or_else(try_again),
@@ -280,16 +280,12 @@ impl Inner {
             } else if !earlier.iter().any(|known| Arc::ptr_eq(known, &link)) {
                 return Err(try_again());
             }
-            let closures = self.connector.closures.values();
-            let owner = closures.iter().find(|other| other.has_made(&link));
-            // Programs without logins rely on sharing, and an earlier release does not say whether there is a login.
-            let must_share = link.side() == Some(Side::Uninformed)
-                && (owner.is_none() || closures.iter().any(|other| other.needs(&link)));
-            if may_share || must_share {
+            if may_share {
                 closure.shares(&link);
                 return Ok(link);
             }
-            if owner.is_none() && !self.is_successor(&link, &endpoint.address) {
+            let has_owner = self.connector.closures.values().iter().any(|other| other.has_made(&link));
+            if !has_owner && !self.is_successor(&link, &endpoint.address) {
                 return Err(self.other_login(&endpoint.address));
             }
             self.replace_login(&link, &endpoint.address).await?;

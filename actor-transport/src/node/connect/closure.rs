@@ -44,7 +44,7 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 /// The node does not call the closure while an earlier connection from it is in use, unless that server shuts down. New calls
 /// can then reach its successor, while earlier ones finish. A second connection would disturb the first on a serial line. So the
 /// node waits for the end of the first if the `Dial` or the server's [`Accept`](crate::Accept::silence_max) has a
-/// [`silence_max`](Self::silence_max), or if the server is of version 0.1.4 or earlier.
+/// [`silence_max`](Self::silence_max).
 ///
 /// Services that are given clones of one `Dial` share its connection. The node closes that a second or two after the last of
 /// them is dropped, unless references or streams still depend on it. A copy of such a service on another node cannot
@@ -58,8 +58,6 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 ///   has no user, or if the program has used both `Dial`s at the same time. [`log_out`](crate::Node::log_out) always ends it.
 /// - Otherwise its calls fail with `Unauthorized`. For several users at once, start several nodes, or use
 ///   [credentials](actor_core::ActorRef::with_credential).
-///
-/// A peer of version 0.1.4 or earlier does not say whether there is a login. A connection to it that is in use is always shared.
 ///
 /// # Logins
 /// These rules apply if the server gives the connection a [user](crate::Accept::user), whether the client dials a closure or a URL.

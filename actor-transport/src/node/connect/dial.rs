@@ -111,10 +111,11 @@ async fn try_addresses(link: &Arc<PeerLink>) {
         let until = later(now(), inner.limits.handshake_time_max);
         let mut wait = DUPLICATE_WAIT;
         let attempt = loop {
-            let attempt = match inner.peers.set_dial(link, DialStage::UnderWay) {
-                Some(sessions) => before(pin!(link.settled()), reach(inner, &address, node, sessions)).await,
+            let attempt = if inner.peers.set_dial(link, DialStage::UnderWay) {
+                before(pin!(link.settled()), reach(inner, &address, node)).await
+            } else {
                 // This node has accepted the peer's connection.
-                None => Some(Err(Failure::Duplicate)),
+                Some(Err(Failure::Duplicate))
             };
             let Some(attempt) = attempt else { return };
             if !matches!(attempt, Err(Failure::Duplicate)) || now() >= until {
@@ -193,7 +194,7 @@ async fn try_addresses(link: &Arc<PeerLink>) {
 
 /// Connects to a node. If another one answers, tries again: the address may be that of a load balancer, which is
 /// marked as *shared* once its answers change. `sessions` is as for `connect`.
-async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u64) -> Result<Connected, Failure> {
+async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId) -> Result<Connected, Failure> {
     // A closure has one connection at a time, to whichever node answers. `link_at` begins the session itself, so its
     // success is reported as `Duplicate`, on which the caller waits for the link.
     if inner.connector.closures.get(address).is_some() {
@@ -212,7 +213,7 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
     let endpoint = &Endpoint::any(address);
     let answers_max = match inner.peers.ownership(node, address) {
         // The member's own addresses are tried next.
-        Ownership::NotOfMember => return connect(inner, endpoint, Some(node), sessions).await,
+        Ownership::NotOfMember => return connect(inner, endpoint, Some(node)).await,
         Ownership::OfMember | Ownership::Announced => ANSWERS_AT_OWN_ADDRESS,
         Ownership::Unknown => ANSWERS_AT_ANY_ADDRESS,
     };
@@ -221,7 +222,7 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
     loop {
         let mut answers = Vec::new();
         let dialed = inner.own_logins.stamp();
-        let connecting: Connecting<'_> = Box::pin(try_sockets(inner, endpoint, Some(node), sessions, &mut answers));
+        let connecting: Connecting<'_> = Box::pin(try_sockets(inner, endpoint, Some(node), &mut answers));
         let attempt = inner.note_dial(address, dialed, connecting.await);
         attempts += 1;
         let answered = match &attempt {
@@ -379,7 +380,7 @@ pub(super) async fn greet_over(
     // No request has caused this connection, so those that wait for one were made under the former login.
     inner.own_logins.record(|table| table.note_outage(&|login| inner.peer_at(&login.address).is_some()));
     let dialed = inner.own_logins.stamp();
-    let greeting = timeout(time, shake_hands(&inner, connection, None, 0, terms));
+    let greeting = timeout(time, shake_hands(&inner, connection, None, terms));
     let connected = inner.unless_closed(greeting).await.ok_or(SystemError::ShuttingDown)?;
     let connected = connected
         .unwrap_or_else(|_| Err(silent_for(time, "handshake_time_max")))
@@ -400,17 +401,11 @@ fn silent_for(time: Duration, limit: &str) -> Failure {
     Failure::Other(format!("no reply within {} ms (see `Limits::{limit}`)", time.as_millis()))
 }
 
-/// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
-/// at the time of the decision to dial.
-pub(super) fn connect<'a>(
-    inner: &'a Arc<Inner>,
-    endpoint: &'a Endpoint,
-    expected: Option<NodeId>,
-    sessions: u64,
-) -> Connecting<'a> {
+/// Connects and performs the handshake, within the time limit of a dial.
+pub(super) fn connect<'a>(inner: &'a Arc<Inner>, endpoint: &'a Endpoint, expected: Option<NodeId>) -> Connecting<'a> {
     Box::pin(async move {
         let dialed = inner.own_logins.stamp();
-        let attempt = try_sockets(inner, endpoint, expected, sessions, &mut Vec::new()).await;
+        let attempt = try_sockets(inner, endpoint, expected, &mut Vec::new()).await;
         inner.note_dial(&endpoint.address, dialed, attempt)
     })
 }
@@ -423,7 +418,6 @@ async fn try_sockets(
     inner: &Arc<Inner>,
     Endpoint { address, socket }: &Endpoint,
     expected: Option<NodeId>,
-    sessions: u64,
     others: &mut Vec<NodeId>,
 ) -> Result<Connected, Failure> {
     let time = inner.limits.dial_time_max;
@@ -433,13 +427,13 @@ async fn try_sockets(
     if let Some(closure) = inner.connector.closures.get(address) {
         let attempt: Connecting<'_> = Box::pin(async move {
             let connection = closure.call(inner).await?;
-            shake_hands(inner, connection, expected, sessions, closure.terms()).await
+            shake_hands(inner, connection, expected, closure.terms()).await
         });
         return timeout_at(until, attempt).await.map_err(silent)?;
     }
     if let Some(dialing) = inner.extensions.iter().find_map(|extension| extension.dial(inner, address, node)) {
         let attempt: Connecting<'_> =
-            Box::pin(async move { shake_hands(inner, dialing.await?, expected, sessions, Terms::default()).await });
+            Box::pin(async move { shake_hands(inner, dialing.await?, expected, Terms::default()).await });
         return timeout_at(until, attempt).await.map_err(silent)?;
     }
     let transports = &inner.connector.transports;
@@ -467,7 +461,7 @@ async fn try_sockets(
                 }
                 None => transport.connect(address).await?,
             };
-            shake_hands(inner, connection, expected, sessions, Terms::default()).await
+            shake_hands(inner, connection, expected, Terms::default()).await
         });
         let result = timeout_at(until, attempt).await.map_err(silent)?;
         // A search that tries each server of a host need not dial this one again.

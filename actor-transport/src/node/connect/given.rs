@@ -65,10 +65,9 @@ impl Node {
     /// [`Dial`](crate::Dial) instead.
     ///
     /// If this node has closed or lost its former connection to the peer, the new one replaces that even if the peer has
-    /// not noticed the loss. A peer of version 0.1.3 has to notice it first.
+    /// not noticed the loss.
     ///
-    /// Frames on a plain stream have checksums. A peer of version 0.1.3 has them only if it listens on TCP, or passes
-    /// `false` to [`stream_connection`](crate::stream_connection). For any other, use that function with `true`, too.
+    /// Frames on a plain stream have checksums.
     ///
     /// # Errors
     /// - [`SystemError::Connect`] if the handshake fails, or if the nodes are connected already. It has 5 s, or the time

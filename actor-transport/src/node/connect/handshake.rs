@@ -85,7 +85,7 @@ impl Connected {
         if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
             // A logout on another thread may not have found the link yet.
             if link.dialed.get().is_some_and(|(address, stamp)| link.inner.has_logged_out(address, *stamp)) {
-                return link.hang_up_with(Goodbye::logout());
+                return link.hang_up_with(Goodbye::Logout);
             }
             link.set_sender(self.sender, self.carries.bulk_streams);
             reader::start(link, self.receiver, self.rest, self.carries);
@@ -98,7 +98,6 @@ pub(super) async fn shake_hands(
     inner: &Arc<Inner>,
     mut connection: Box<dyn Connection>,
     expected: Option<NodeId>,
-    sessions: u64,
     mut terms: Terms,
 ) -> Result<Connected, Failure> {
     connection.establish().await?;
@@ -114,7 +113,7 @@ pub(super) async fn shake_hands(
     // If a hello for any node could cross a dial of the peer (see `crossing.rs`), this node only asks for the id.
     let only_asks = expected.is_none() && open_hello.is_none() && terms.made_by == MadeBy::Node;
     let expected = if only_asks { Some(NO_NODE) } else { expected };
-    let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
+    let mut own = HelloConfig { secret, ..inner.hello(expected) };
     retain_meaningful(&mut own.addresses, &remote, &proof);
     if terms.made_by == MadeBy::Closure {
         own.features |= feature::LOGIN;
@@ -151,8 +150,7 @@ pub(super) async fn shake_hands(
                 let proof = server.proof(proof);
                 dismiss_stand_in(inner, &proof, agreed.peer());
                 terms.side = match agreed.peer().connection.user {
-                    None => Side::Uninformed,
-                    Some(NO_USER) => Side::Dialer,
+                    None | Some(NO_USER) => Side::Dialer,
                     Some(user) => Side::User(user),
                 };
                 return Ok(Connected {

@@ -114,9 +114,7 @@ pub(super) struct KnownNode {
     /// `true` once a certificate has proven the peer's id. No server behind a proxy can claim that id then.
     pub(super) is_proven: bool,
     pub(super) replaced_by: Option<NodeId>,
-    /// Number of sessions with the peer so far. Tells a dial that crossed this node's own from one after a lost
-    /// connection.
-    pub(super) sessions: u64,
+    pub(super) had_session: bool,
     pub(super) failures: u32,
     /// The peer is not dialed before this time.
     pub(super) retry_at: Option<Instant>,
@@ -135,12 +133,12 @@ pub(super) struct KnownNode {
 impl KnownNode {
     /// Returns `true` if the node has never had a session, has no link, and is not a member.
     pub(super) fn is_unused(&self) -> bool {
-        self.sessions == 0 && self.link.is_none() && !self.is_member
+        !self.had_session && self.link.is_none() && !self.is_member
     }
 
-    /// Counts a new session, forgets earlier failures, and learns the addresses in the peer's hello.
+    /// Notes a new session, forgets earlier failures, and learns the addresses in the peer's hello.
     pub(super) fn session_began(&mut self, hello: &PeerHello) {
-        self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
+        self.had_session = true;
         self.forget_at = None;
         self.needs_login = false;
         self.clear_failures();

@@ -143,7 +143,7 @@ impl Peers {
             }
             // Another thread may be about to attach an accepted connection.
             Some(link) if link.is_attached() || (peer.dial == DialStage::Accepted && !link.is_closed()) => {
-                if !has_lost(hello, link.token_of_peer(), peer.sessions) {
+                if !has_lost(hello, link.token_of_peer()) {
                     peer.link = Some(link);
                     return Err(Reject::Duplicate);
                 }
@@ -229,25 +229,25 @@ impl Peers {
     /// Gives up the attempt to connect this link, so that the next call starts a new one. Returns `false` if the peer's
     /// connection was accepted in the meantime.
     pub(crate) fn give_up(&self, link: &Arc<PeerLink>) -> bool {
-        let gives_up = self.set_dial(link, DialStage::Waiting).is_some();
+        let gives_up = self.set_dial(link, DialStage::Waiting);
         if gives_up {
             self.lost(link);
         }
         gives_up
     }
 
-    /// Records whether a connection is being made for this link. Returns the number of sessions so far, or `None` if the
+    /// Records whether a connection is being made for this link. Returns `false` if the
     /// peer's connection was accepted, so that no dial is needed.
-    pub(super) fn set_dial(&self, link: &Arc<PeerLink>, dial: DialStage) -> Option<u64> {
+    pub(super) fn set_dial(&self, link: &Arc<PeerLink>, dial: DialStage) -> bool {
         match lock(&self.table).peers.get_mut(&link.peer()) {
             Some(peer)
                 if peer.dial != DialStage::Accepted
                     && peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) =>
             {
                 peer.dial = dial;
-                Some(peer.sessions)
+                true
             }
-            _ => None,
+            _ => false,
         }
     }
 
@@ -392,7 +392,7 @@ impl Peers {
 
     /// Returns `true` if the node had a connection or was dialed in vain, and has no connection now.
     pub(crate) fn is_lost(&self, node: NodeId) -> bool {
-        let has_history = |peer: &KnownNode| peer.sessions > 0 || peer.failures > 0 || peer.replaced_by.is_some();
+        let has_history = |peer: &KnownNode| peer.had_session || peer.failures > 0 || peer.replaced_by.is_some();
         let was_tried = lock(&self.table).peers.get(&node).is_some_and(|peer| has_history(peer));
         was_tried && self.attached(node).is_none()
     }
@@ -563,17 +563,12 @@ mod tests {
     async fn two_connections_that_arrive_at_once_never_get_the_same_link() {
         let config = |node| HelloConfig::new(node, Limits::default());
         let mut wire = BytesMut::from(&Handshake::dial(config(PEER)).transmit().unwrap()[..]);
-        let Ok(Some(Progress::Offered(mut hello))) = Handshake::listen(config(OWN)).receive(&mut wire) else {
+        let Ok(Some(Progress::Offered(hello))) = Handshake::listen(config(OWN)).receive(&mut wire) else {
             panic!("a hello is offered")
         };
         let node = Node::builder().id(OWN).start().await.unwrap();
         let take = |hello: &PeerHello| node.inner.peers.take_connection(&node.inner, hello, false);
-        let first = take(&hello).unwrap();
+        let _first = take(&hello).unwrap();
         assert!(matches!(take(&hello), Err(Reject::Duplicate)));
-
-        hello.expected = Some(OWN);
-        hello.sessions = 1;
-        let second = take(&hello).unwrap();
-        assert!(!Arc::ptr_eq(&second.link, &first.link) && Arc::ptr_eq(&second.superseded.unwrap(), &first.link));
     }
 }

@@ -48,8 +48,6 @@ pub(crate) enum Side {
     Dialer,
     /// A dialer whose calls the peer runs as the user with this hash.
     User(u64),
-    /// A dialer whose peer does not say whether a connection has a login, because it is of version 0.1.4 or earlier.
-    Uninformed,
     /// `has_login` is `true` if the program has given the connection a user, or values that may stand for one.
     Acceptor { has_login: bool },
 }

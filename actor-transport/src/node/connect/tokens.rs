@@ -71,12 +71,7 @@ impl Drop for OwnToken {
     }
 }
 
-/// Returns `true` if the sender of a hello has lost the session that this node still has with it. `token` is the sender's
-/// for that session, unless it is of an earlier release. `sessions` counts the sessions of the two nodes.
-pub(super) fn has_lost(hello: &PeerHello, token: Option<SessionToken>, sessions: u64) -> bool {
-    match token {
-        Some(_) => hello.lost_token == token,
-        // A dialer that knows of this session must have lost it. Any other dial crossed it on the way.
-        None => hello.expected.is_some() && hello.sessions >= sessions,
-    }
+/// Returns `true` if the sender of a hello has lost the session for which it gave this token.
+pub(super) fn has_lost(hello: &PeerHello, token: Option<SessionToken>) -> bool {
+    token.is_some() && hello.lost_token == token
 }

@@ -34,7 +34,7 @@ use crate::{
 };
 
 const ID_IS_TAKEN: &str = "the guest has the id of a node that this one knows; two servers that call each other both \
-                           need `guests()` and version 0.1.7, or else a second listener for peers";
+                           need `guests()`, or else a second listener for peers";
 const ID_OF_MEMBER: &str = "the guest has the id of a node that this one knows as a member of its cluster; a member has \
                             to dial the second listener, which is for peers";
 
@@ -99,7 +99,7 @@ pub(crate) struct Guest {
     id_owner: OnceLock<Arc<IdOwner>>,
     /// Set once the alias was written, perhaps to a store.
     is_alias_used: AtomicBool,
-    /// The guest's token for its latest session, which it has to show when it comes back. Earlier releases have none.
+    /// The guest's token for its latest session, which it has to show when it comes back.
     token: Mutex<Option<SessionToken>>,
     /// Set when the guest cannot come back. A later peer with its id is another guest.
     has_left: AtomicBool,
@@ -343,8 +343,6 @@ impl Inner {
         let guest = match former {
             _ if is_other_token => return Err(Reject::Duplicate),
             Some(guest) if token.is_some() && guest.user.as_ref() == user => guest,
-            // A guest of an earlier release has no token.
-            Some(_) if is_server && token.is_none() => return Ok(new_guest(GuestKind::Rival)),
             None if is_server => new_guest(GuestKind::Server),
             None if !self.lent.has(node) => new_guest(GuestKind::Client),
             _ => return Err(Reject::Duplicate),

@@ -111,7 +111,7 @@ impl PeerLink {
     /// calls are cancelled, and watchers, loans and extensions learn of the loss.
     fn close_with(&self, why: &CloseReason, close: &dyn Fn(&mut Session)) {
         if let Some(guest) = &self.guest
-            && matches!(why, CloseReason::PeerGoodbye(goodbye) if goodbye.is_logout())
+            && matches!(why, CloseReason::PeerGoodbye(Goodbye::Logout))
             && !self.is_closed()
         {
             guest.leave(&self.inner);

@@ -164,7 +164,7 @@ impl PeerLink {
         self.caller()?.user()
     }
 
-    /// Returns the peer's token for the session. An earlier release has none.
+    /// Returns the peer's token for the session.
     pub(crate) fn token_of_peer(&self) -> Option<SessionToken> {
         let (_, _, token) = self.origin.get()?;
         *token

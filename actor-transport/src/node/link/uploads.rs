@@ -1,6 +1,6 @@
 //! Lets large calls wait for room when the node's memory for received data runs short.
 //!
-//! The reader pauses, so the rest of the message stays in the transport and at its sender. That works with peers of all releases.
+//! The reader pauses, so the rest of the message stays in the transport and at its sender.
 
 use std::{
     pin::pin,

@@ -106,7 +106,7 @@ impl Inner {
         }
         logins.ended.notify_waiters();
         for former in replaced.into_iter().filter_map(|former| self.peers.attached(former)) {
-            former.hang_up_with(Goodbye::logout());
+            former.hang_up_with(Goodbye::Logout);
         }
         self.fail_waiting_link(server);
     }
@@ -120,7 +120,7 @@ impl Inner {
         // as the next user. They close last, so that no request that loses its link dials again.
         let mut connections: Vec<_> = addresses.iter().flat_map(|address| self.connections_at(address)).collect();
         for link in &connections {
-            link.with(|session| session.goodbye(Goodbye::logout()));
+            link.with(|session| session.goodbye(Goodbye::Logout));
         }
         let servers = self.end_logins(&addresses);
         for server in &servers {
@@ -130,7 +130,7 @@ impl Inner {
             connections.extend(self.peers.attached(*server));
         }
         for link in &connections {
-            link.hang_up_with(Goodbye::logout());
+            link.hang_up_with(Goodbye::Logout);
         }
         for server in servers {
             self.lent.forget(server);

@@ -21,7 +21,7 @@ use serde::{
 
 /// A position that no stream has in a node's message. It says that the address of the stream's source follows.
 ///
-/// So the structure of a `Streaming`, which is found with made-up positions, stays the one that released nodes know.
+/// So the structure of a `Streaming`, which is found with made-up positions, stays the one that peers know.
 pub(super) const ON_OTHER_SYSTEM: usize = 4_000_000_000;
 
 /// Reads the pair that stands for a stream in a message. Sets `address` if the stream travels on another system.

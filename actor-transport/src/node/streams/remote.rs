@@ -224,11 +224,10 @@ impl ItemSender {
             let now = now();
             let number = self.number;
             let items = &mut self.items;
-            let sent = self.link.session.update(SentBy::NextOperation, |session| {
-                let sent = session.poll_send_items(now, number, items, cx.waker());
-                items.body.set_reads(session.reads());
-                sent
-            });
+            let sent = self
+                .link
+                .session
+                .update(SentBy::NextOperation, |session| session.poll_send_items(now, number, items, cx.waker()));
             let Some(room) = ready!(sent) else {
                 self.is_over = true;
                 return Poll::Ready(false);

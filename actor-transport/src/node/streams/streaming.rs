@@ -58,7 +58,7 @@ use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_guest
 /// If the source's node [shuts down](crate::Node::shutdown), a stream to another node has the drain time to finish.
 /// Otherwise it ends with [`SystemError::Network`]. The shutdown does not wait for the end of a
 /// [`Publisher`](crate::Publisher)'s subscription, but delivers what was published. Neither does a node that passes a
-/// subscription on, unless that comes from a node of version 0.1.4 or earlier. The reader's node waits for a stream
+/// subscription on. The reader's node waits for a stream
 /// only while one of its methods reads it.
 ///
 /// The actors keep running while the shutdown waits for streams. A subscription ends with `Network`, or with `None` if
@@ -68,7 +68,7 @@ use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_guest
 /// # Deadlines
 /// The deadline of a call that returns a stream applies until the reader has the stream. After that, the stream may
 /// take any time, and be quiet for any time, unless one of the two nodes sets
-/// [`Limits::stream_idle_max`](crate::Limits::stream_idle_max). Nodes of version 0.1.2 and earlier set it to 1 h by default.
+/// [`Limits::stream_idle_max`](crate::Limits::stream_idle_max).
 ///
 /// A method that takes a stream runs until it has read it. So a call of such a method may take 1 h, unless
 /// [`Call::timeout`](actor_core::Call::timeout) sets another limit.

@@ -8,7 +8,6 @@
 
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-mod byte_lists;
 mod deserializer;
 mod difference;
 mod fault_path;
@@ -24,7 +23,6 @@ mod token;
 
 pub use self::piece::Piece;
 pub(super) use self::{
-    byte_lists::Released,
     deserializer::{deserialize, read_back},
     difference::{difference, is_conversion},
     packed::pack,

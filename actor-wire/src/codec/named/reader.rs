@@ -381,10 +381,8 @@ impl<'de> NamedReader<'de> {
             Want::List => self.token(Meaning::List)?,
             _ => self.token(Meaning::Any)?,
         };
-        match (want, token, &mut self.log) {
-            (Want::Bytes | Want::List, Token::ByteList(_), Some(log)) => log.byte_strings.push(all.len()),
-            (Want::Any, ..) if self.untyped == 0 => self.note_any(all, parts.ty.name),
-            _ => {}
+        if matches!(want, Want::Any) && self.untyped == 0 {
+            self.note_any(all, parts.ty.name);
         }
         let opened = match (want, token) {
             (Want::Bytes, Token::Bytes(bytes) | Token::ByteList(bytes)) => return Ok(Token::Bytes(bytes)),

@@ -48,8 +48,6 @@ pub(in crate::codec) struct Writer {
     pub(in crate::codec) types: u64,
     /// `true` if a type has asked whether the format is human-readable.
     pub(in crate::codec) was_asked: Cell<bool>,
-    /// `true` if the bytes have a [`tag::BYTE_LIST`].
-    pub(super) has_byte_list: bool,
     /// `true` if the value is deep, has names, or has a text to which serde_json gives a meaning.
     is_unusual: bool,
     dialect: Dialect,
@@ -75,17 +73,7 @@ impl Writer {
     pub(in crate::codec) fn appending(bytes: Vec<u8>, dialect: Dialect) -> Self {
         let was_asked = Cell::new(false);
         let stack_start = stack::position();
-        Self {
-            bytes,
-            types: 0,
-            was_asked,
-            has_byte_list: false,
-            is_unusual: false,
-            dialect,
-            depth: 0,
-            stack_start,
-            bytes_from: None,
-        }
+        Self { bytes, types: 0, was_asked, is_unusual: false, dialect, depth: 0, stack_start, bytes_from: None }
     }
 
     /// Describes what was written, for an error. A variant without content is its name.
@@ -271,8 +259,7 @@ impl Writer {
     fn close_collection(&mut self) -> Written {
         let Some(start) = self.bytes_from.take() else { return self.close() };
         let end = self.bytes.len();
-        self.has_byte_list = self.dialect != Dialect::Gateway;
-        self.bytes.push(if self.has_byte_list { tag::BYTE_LIST } else { tag::BYTES });
+        self.bytes.push(if self.dialect == Dialect::Gateway { tag::BYTES } else { tag::BYTE_LIST });
         put_length(end.saturating_sub(start), &mut self.bytes);
         let header = self.bytes.len().saturating_sub(end);
         self.bytes.get_mut(start..).unwrap_or_default().rotate_right(header);

@@ -51,7 +51,7 @@ pub(in crate::codec) mod tag {
     pub(crate) const MAP: u8 = 22;
     /// Ends a list, a tuple or a map.
     pub(crate) const END: u8 = 23;
-    /// A list of `U8`, written like a byte string. Releases before 0.1.2 do not know it.
+    /// A list of `U8`, written like a byte string.
     pub(crate) const BYTE_LIST: u8 = 25;
 
     // For gateways alone.

@@ -5,28 +5,28 @@
 //! them. Then come the dialects of the encoding with names. If the value comes back in none, it is refused. Nothing is
 //! learned from one value for another.
 
-use std::{fmt::Display, ptr};
+use std::ptr;
 
 use bytes::Bytes;
 
 use super::{
     plan::Plan,
     serializer::{Serializer, WrittenKind, is_as_planned},
-    verifier::{CompactLoss, Named, Verifier},
+    verifier::{CompactLoss, Verifier},
 };
 use crate::{
     catch_panic,
     codec::{
-        CodecError, EncodeBuffer, Reads,
+        CodecError, EncodeBuffer,
         erased::{Subject, UserType},
         named::{Dialect, MARK, Writer},
-        substitute::Encodings,
+        substitute::Substitutes,
         trial::Trial,
     },
 };
 
-/// A longer message would not fit the default limit together with its header, so its values are packed. Those of a
-/// shorter one keep a form that all readers of names know, because the message may be stored or passed on.
+/// A longer message would not fit the default limit together with its header, so its values are packed at once. The
+/// session cannot pack those of a message that travels inside another one.
 const PLAIN_LENGTH_MAX: usize = 4 * 1024 * 1024 - 16 * 1024;
 
 /// Replaces what `out` has from `start` on with an encoding in which `value` comes back.
@@ -58,7 +58,7 @@ pub(super) fn choose(
         }
         let compact = if is_candidate { Some(catch_panic(|| check.compact(&written))) } else { None };
         let comes_back = matches!(compact, Some(Ok(Ok(()))));
-        if comes_back && (out.reads == Reads::Compact || Plan::schema(ty).describes(&written)) {
+        if comes_back && Plan::schema(ty).describes(&written) {
             out.put_slice(&written);
             return Ok(());
         }
@@ -79,12 +79,9 @@ pub(super) fn choose(
             (Ok(Ok(_)), Some(error)) if Trial::has_met_any() => return Err(error),
             // The value takes no bytes.
             (Ok(Ok(None)), _) => {}
-            (Ok(Ok(_)), _) if out.reads == Reads::Compact => {
-                return Err(no_names(format_args!("this `{}`", ty.name())));
-            }
             (Ok(Ok(Some(named))), _) => {
-                let substitute = if comes_back { Some(written.into()) } else { None };
-                put_named(named, substitute, out);
+                Trial::choose_names();
+                put_named(named, out);
             }
             (_, Some(error)) => return Err(error),
             // No dialect with names carries the value, but its compact bytes do.
@@ -114,30 +111,23 @@ fn fits_completed_plan(value: &dyn Subject, ty: UserType, first: &Plan) -> bool 
 }
 
 /// Appends a `serde_json::Value` with names, without reading it back. Appends nothing and returns `false` if the value
-/// is not certain to come back, or if the receiver reads no names.
+/// is not certain to come back.
 #[inline(never)]
 pub(super) fn put_json_value(value: &dyn Subject, out: &mut EncodeBuffer) -> bool {
     let mut writer = Writer::new(Dialect::Binary);
     writer.bytes.extend(MARK);
     writer.bytes.push(Dialect::Binary as u8);
-    let is_written = out.reads > Reads::Compact && value.write(&mut writer).is_ok() && writer.is_plain_json();
+    let is_written = value.write(&mut writer).is_ok() && writer.is_plain_json();
     if is_written {
-        put(Encodings { named: writer.bytes.into(), with_byte_lists: None, compact: None, streams: Vec::new() }, out);
+        put_named(writer.bytes.into(), out);
     }
     is_written
 }
 
-/// Appends a value with names, and keeps what readers of earlier releases need in its place.
-fn put_named(named: Named, compact: Option<Bytes>, out: &mut EncodeBuffer) {
-    let Named { bytes: named, with_byte_lists } = named;
-    put(Encodings { named, with_byte_lists, compact, streams: Trial::choose_names() }, out);
-}
-
-/// Appends the encoding that the reader of `out` needs, and the shortest one if the message grows too long.
-fn put(encodings: Encodings, out: &mut EncodeBuffer) {
-    let length = encodings.with_byte_lists.as_ref().unwrap_or(&encodings.named).len();
-    let is_too_long = out.len().saturating_add(length) > PLAIN_LENGTH_MAX;
-    encodings.put(out.reads, is_too_long, out);
+/// Appends a value with names, and packs it if the message grows too long.
+fn put_named(named: Bytes, out: &mut EncodeBuffer) {
+    let is_too_long = out.len().saturating_add(named.len()) > PLAIN_LENGTH_MAX;
+    Substitutes::put_named(out, named, is_too_long);
 }
 
 /// Appends the pieces of a value's JSON. Nothing reads them as this type again, so they need no check.
@@ -147,11 +137,4 @@ pub(super) fn write_json(value: &dyn Subject, out: &mut EncodeBuffer) -> Result<
     let written = value.write(&mut writer);
     *out.copied_mut() = writer.bytes;
     written.map_err(CodecError::new)
-}
-
-/// Returns the error for a value with names whose receiver does not read them.
-pub(super) fn no_names(value: impl Display) -> CodecError {
-    CodecError::new(format_args!(
-        "{value} needs the encoding with names, which the peer does not read: upgrade its distributed-actor"
-    ))
 }

@@ -202,14 +202,6 @@ impl Postcard {
     pub fn is_named(input: &[u8]) -> bool {
         is_marked(input)
     }
-
-    /// Checks that a reader that knows only the compact format can read `message`. Version 0.1.0 is such a reader.
-    ///
-    /// # Errors
-    /// If a value in the message is written with names.
-    pub fn check_compact(message: &EncodeBuffer) -> Result<(), CodecError> {
-        if message.contains(&MARK) { Err(choice::no_names("a value")) } else { Ok(()) }
-    }
 }
 
 /// Appends values of one type, whose plan it has looked up once.

@@ -13,7 +13,7 @@ use crate::{
     codec::{
         DecodeContext,
         erased::{Slot, Subject, UserType},
-        named::{self, Dialect, MARK, ReadLog, Released, Unwritable, Writer, difference, is_conversion},
+        named::{self, Dialect, MARK, ReadLog, Unwritable, Writer, difference, is_conversion},
         stack,
         trial::Trial,
     },
@@ -22,22 +22,11 @@ use crate::{
 /// Follows the compact bytes when they are read, as another value may.
 const PADDING: [u8; 16] = [1; 16];
 
-/// Up to this length, a value keeps the form that release 0.1.1 reads, because it may be stored or passed on. That leaves
-/// room for other values within the default limit of a message.
-const RELEASED_LENGTH_MAX: usize = 3 * 1024 * 1024;
-
-/// A value with names, from its mark on.
-pub(super) struct Named {
-    pub(super) bytes: Bytes,
-    /// A shorter form of a long value, for readers that know lists of bytes.
-    pub(super) with_byte_lists: Option<Bytes>,
-}
-
 /// Why an encoding does not carry a value.
 struct Loss {
     why: String,
     /// The encoding, if the type has read all of it, and has changed the value itself.
-    converted: Option<Named>,
+    converted: Option<Bytes>,
 }
 
 impl From<String> for Loss {
@@ -132,7 +121,7 @@ impl<'a> Verifier<'a> {
     /// `Deserialize` has changed the value.
     ///
     /// The binary dialect is tried first, because its forms are those of the type's schema, by which gateways read it.
-    pub(super) fn named(&self, may_convert: bool) -> Result<Named, String> {
+    pub(super) fn named(&self, may_convert: bool) -> Result<Bytes, String> {
         let mut why = String::new();
         let mut converted = None;
         for dialect in [Dialect::Binary, Dialect::Readable, Dialect::Json] {
@@ -153,18 +142,18 @@ impl<'a> Verifier<'a> {
 
     /// Returns the value in the binary dialect, if its type fails to read that because a field is not written. Such a
     /// value is sent only to a gateway.
-    pub(super) fn incomplete(&self) -> Option<Named> {
+    pub(super) fn incomplete(&self) -> Option<Bytes> {
         let (dialect, Ok(form)) = self.forms.first()? else { return None };
         let bytes = marked(*dialect, &form.bytes);
         let mut log = ReadLog::default();
         (self.ty.with_slot)(&mut |copy| {
             let _ = named::read_back(copy, &bytes, &self.context, &mut log);
         });
-        if log.lacks_field { Some(Named::of(*dialect, form, bytes, &log)) } else { None }
+        if log.lacks_field { Some(bytes) } else { None }
     }
 
     /// Returns the value in this dialect, if it comes back from that unchanged.
-    fn in_dialect(&self, dialect: Dialect) -> Result<Named, Loss> {
+    fn in_dialect(&self, dialect: Dialect) -> Result<Bytes, Loss> {
         let made;
         let form = match self.forms.iter().find(|(known, _)| *known == dialect) {
             Some((_, form)) => form,
@@ -199,10 +188,9 @@ impl<'a> Verifier<'a> {
                     && (!self.has_scope() || self.is_like_binary_copy(copy));
             })
         });
-        let named = || Named::of(dialect, form, bytes, &log);
         match verdict {
-            Ok(()) => Ok(named()),
-            Err(why) if is_converted => Err(Loss { why, converted: Some(named()) }),
+            Ok(()) => Ok(bytes),
+            Err(why) if is_converted => Err(Loss { why, converted: Some(bytes) }),
             Err(why) => Err(Loss { why, converted: None }),
         }
     }
@@ -271,18 +259,6 @@ impl<'a> Verifier<'a> {
 
     fn write(&self, dialect: Dialect) -> Result<Writer, Unwritable> {
         write(dialect, &|writer| self.value.write(writer))
-    }
-}
-
-impl Named {
-    /// Returns the value in the form that release 0.1.1 reads. If that has grown too long, `bytes` is kept as the
-    /// shorter form. `bytes` is the marked `form`, and `log` says how its type has read it.
-    fn of(dialect: Dialect, form: &Writer, bytes: Bytes, log: &ReadLog) -> Self {
-        let Some(released) = Released::of(form, log) else {
-            return Self { bytes, with_byte_lists: None };
-        };
-        let is_too_long = released.has_grown && released.bytes.len() > RELEASED_LENGTH_MAX;
-        Self { bytes: marked(dialect, &released.bytes), with_byte_lists: is_too_long.then_some(bytes) }
     }
 }
 

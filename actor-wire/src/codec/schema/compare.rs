@@ -43,24 +43,23 @@ impl fmt::Display for Mismatch {
     }
 }
 
-/// The circumstances of a comparison.
-#[derive(Clone, Copy)]
-pub(super) struct Rules {
-    /// `true` if the reader's node reads values with names.
-    pub(super) have_names: bool,
-    /// `true` if a value that cannot be read would fail after its method has run. A variant that cannot be read then
-    /// refuses all calls.
-    pub(super) is_last_chance: bool,
-}
-
-impl Rules {
-    pub(super) const WITH_NAMES: Self = Self { have_names: true, is_last_chance: false };
+/// Whether a comparison is the last chance to refuse a call before its method runs.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Chance {
+    /// A value that cannot be read would fail after its method has run. So a variant that cannot be read refuses all calls.
+    Last,
+    NotLast,
 }
 
 /// Compares the types of a value. `path` names the value in an error. `reader` has to tell which fields have defaults.
 ///
 /// Returns the writer's schema with a `Finding` for each node, or `None` if both write the same bytes.
-pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules) -> Result<Option<Schema>, Mismatch> {
+pub(super) fn compare(
+    writer: &Schema,
+    reader: &Schema,
+    path: &str,
+    chance: Chance,
+) -> Result<Option<Schema>, Mismatch> {
     let have_notes = writer.notes.is_some() && reader.notes.is_some();
     let has_outline = writer.outline().or(reader.outline()).is_some();
     if have_notes && writer.outline().is_some() && writer.outline() != reader.outline() {
@@ -73,8 +72,8 @@ pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules
     let mut comparison = Comparison {
         writer,
         reader,
-        rules,
-        unknown_has_names: have_notes && rules.have_names && !has_outline,
+        chance,
+        unknown_has_names: have_notes && !has_outline,
         compared: HashSet::new(),
         parts: vec![Part::default(); writer.nodes.len()],
         hidden: None,
@@ -110,9 +109,9 @@ pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules
 struct Comparison<'a> {
     writer: &'a Schema,
     reader: &'a Schema,
-    rules: Rules,
-    /// `true` if the writer sends a value with names when that reaches a part of unknown structure. Releases before 0.1.2
-    /// do that only where the compact encoding fails.
+    chance: Chance,
+    /// `true` if the writer sends a value with names when that reaches a part of unknown structure. Posts that versions
+    /// before 0.1.2 have stored have names only where the compact encoding fails.
     unknown_has_names: bool,
     compared: HashSet<(u32, u32)>,
     /// What was found out about each node of the writer.
@@ -212,12 +211,10 @@ impl Comparison<'_> {
         let writer = self.writer.shape(at_writer);
         let reader = self.reader.shape(at_reader);
         let is_named = self.writer.has(at_writer, Quirk::AsksAlways) || self.reader.has(at_reader, Quirk::AsksAlways);
-        // A reader of an earlier release bridges fewer changes.
+        // Without its notes, fewer changes are known to be safe for the reader.
         let has_notes = self.reader.notes.is_some();
         match (writer, reader) {
-            (Shape::Opaque(theirs), Shape::Opaque(ours)) if theirs == ours && is_named && self.rules.have_names => {
-                Ok(())
-            }
+            (Shape::Opaque(theirs), Shape::Opaque(ours)) if theirs == ours && is_named => Ok(()),
             (Shape::Opaque(_), _) | (_, Shape::Opaque(_)) if self.may_be_the_same(at_writer, at_reader) => {
                 self.leave_unchecked(at_writer, path)
             }
@@ -400,7 +397,7 @@ impl Comparison<'_> {
     fn field(&mut self, (writer, reader): (u32, u32), ours: &Member, path: &str) -> Result<(), Mismatch> {
         let Some(theirs) = common(self.writer.shape(writer).members(), ours) else {
             let is_noted =
-                self.rules.is_last_chance && self.reader.has_note(reader, &Note::Required(ours.name().into()));
+                self.chance == Chance::Last && self.reader.has_note(reader, &Note::Required(ours.name().into()));
             if is_noted || ours.default == HasDefault::No {
                 return Err(Mismatch::new(path, "the peer does not send this field, and it has no default"));
             }
@@ -413,7 +410,7 @@ impl Comparison<'_> {
         }
         // Only the content of the first variant is known, so it can be compared if the variants have kept their order.
         let is_known = |schema: &Schema, field: &Member| !matches!(schema.shape(field.node), Shape::Opaque(_));
-        if self.rules.is_last_chance
+        if self.chance == Chance::Last
             && tags(self.writer, writer).eq(tags(self.reader, reader))
             && is_known(self.writer, theirs)
             && is_known(self.reader, ours)

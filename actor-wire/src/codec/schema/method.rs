@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Mismatch, Schema,
-    compare::{Rules, compare},
+    compare::{Chance, compare},
     shape::Shape,
 };
 use crate::{
@@ -265,16 +265,7 @@ impl MethodSchema {
     /// # Errors
     /// If this program cannot read the caller's arguments, or the caller cannot read the results.
     pub fn accept(&self, caller: &Self) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
-        let reads_names = false;
-        self.accept_with(caller, reads_names)
-    }
-
-    /// Like [`accept`](Self::accept), for a caller that may read values with names. Version 0.1.0 does not.
-    ///
-    /// # Errors
-    /// If this program cannot read the caller's arguments, or the caller cannot read the results.
-    pub fn accept_with(&self, caller: &Self, reads_names: bool) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
-        caller.results(self, Rules { have_names: reads_names, is_last_chance: true }).map_err(Mismatch::in_result)?;
+        caller.results(self, Chance::Last).map_err(Mismatch::in_result)?;
         self.accept_arguments(caller)
     }
 
@@ -306,7 +297,7 @@ impl MethodSchema {
                 // As if the peer sent it without its fields, which then need defaults.
                 Shape::Struct(of_type, _) => {
                     let without_fields = Schema::of(vec![Shape::Struct(of_type.clone(), Vec::new())]);
-                    written(&without_fields, ours, name, Rules::WITH_NAMES)
+                    written(&without_fields, ours, name, Chance::NotLast)
                 }
                 _ => {
                     let why = "the peer does not send this parameter, and it is neither an `Option` nor a struct";
@@ -318,7 +309,7 @@ impl MethodSchema {
         if **their_name != *name && (has(caller, name) || has(self, their_name)) {
             return Err(Mismatch::new(name, format!("the peer sends `{their_name}` in its place")));
         }
-        written(theirs, ours, name, Rules::WITH_NAMES)
+        written(theirs, ours, name, Chance::NotLast)
     }
 
     /// Returns the structures in which another version of the method writes its results.
@@ -326,7 +317,7 @@ impl MethodSchema {
     /// # Errors
     /// If this program cannot read them.
     pub fn results_of(&self, callee: &Self) -> Result<Results, Mismatch> {
-        self.results(callee, Rules::WITH_NAMES)
+        self.results(callee, Chance::NotLast)
     }
 
     /// Does what [`results_of`](Self::results_of) does for the value alone, or else for the error alone.
@@ -336,23 +327,23 @@ impl MethodSchema {
     #[doc(hidden)]
     pub fn result_of(&self, callee: &Self, is_value: bool) -> Result<Option<Arc<Schema>>, Mismatch> {
         if is_value {
-            written(&callee.value, &self.value, "the result", Rules::WITH_NAMES)
+            written(&callee.value, &self.value, "the result", Chance::NotLast)
         } else {
-            written(&callee.error, &self.error, "the error", Rules::WITH_NAMES)
+            written(&callee.error, &self.error, "the error", Chance::NotLast)
         }
     }
 
-    fn results(&self, callee: &Self, rules: Rules) -> Result<Results, Mismatch> {
+    fn results(&self, callee: &Self, chance: Chance) -> Result<Results, Mismatch> {
         Ok(Results {
-            value: written(&callee.value, &self.value, "the result", rules)?,
-            error: written(&callee.error, &self.error, "the error", rules)?,
+            value: written(&callee.value, &self.value, "the result", chance)?,
+            error: written(&callee.error, &self.error, "the error", chance)?,
         })
     }
 }
 
 /// Returns the schema by which the peer's value is read, or `None` if both versions write it alike.
-fn written(theirs: &Schema, ours: &Schema, path: &str, rules: Rules) -> Result<Option<Arc<Schema>>, Mismatch> {
-    Ok(compare(theirs, ours, path, rules)?.map(Arc::new))
+fn written(theirs: &Schema, ours: &Schema, path: &str, chance: Chance) -> Result<Option<Arc<Schema>>, Mismatch> {
+    Ok(compare(theirs, ours, path, chance)?.map(Arc::new))
 }
 
 /// A method or a constructor.

@@ -1,7 +1,7 @@
 //! What a schema says beside its nodes.
 //!
-//! The nodes and their hash are those of release 0.1.0. Notes travel as one more node at the end, to which no other refers.
-//! Earlier releases ignore it, also in a stored post. This one ignores kinds of notes that it does not know.
+//! The nodes and their hash are stored with posts, and so never change. Notes travel as one more node at the end, to which no other refers.
+//! A reader ignores kinds of notes that it does not know.
 
 use super::shape::{HasDefault, Member, Quirk, Schema, Shape};
 

@@ -32,7 +32,7 @@ pub struct Schema {
     /// The pieces of JSON that `Serialize` has written for made-up values.
     #[serde(skip)]
     pub(super) samples: Vec<Vec<u8>>,
-    /// `None` if the schema is from a release before 0.1.2, or from another codec.
+    /// `None` if the schema was stored by a version before 0.1.2, or is from another codec.
     #[serde(skip)]
     pub(super) notes: Option<Vec<(u32, Note)>>,
     /// The type, if it is one of this process.

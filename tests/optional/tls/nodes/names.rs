@@ -33,7 +33,7 @@ async fn a_node_that_presents_itself_as_another_one_is_refused() {
 
     let random = NodeId::from_bits(0x1234_5678_9abc_def0_1234_5678_9abc_def0);
     for (node, name) in [(honest.id(), "honest"), (honest.id(), "mallory"), (random, "mallory"), (honest.id(), "")] {
-        let hello = HelloConfig { expected: Some(server.id()), sessions: 100, ..hello(node, name) };
+        let hello = HelloConfig { expected: Some(server.id()), ..hello(node, name) };
         let heard = greet(ca.tls("mallory").unwrap(), server.address(), hello).await;
         assert!(matches!(heard, Ok(Progress::Rejected(Reject::NotItsName))), "{name}: {heard:?}");
     }
@@ -51,7 +51,7 @@ async fn a_stranger_cannot_take_the_place_of_a_node_with_a_certificate() {
     let honest = builder(ca.tls("honest").unwrap()).start().await.unwrap();
     honest.connect(server.address()).await.unwrap();
     for name in ["honest", ""] {
-        let hello = HelloConfig { expected: Some(server.id()), sessions: 100, ..hello(honest.id(), name) };
+        let hello = HelloConfig { expected: Some(server.id()), ..hello(honest.id(), name) };
         let heard = greet(Tls::client(ca.trust().unwrap()).unwrap(), server.address(), hello).await;
         assert!(matches!(heard, Ok(Progress::Rejected(Reject::NotItsName))), "{name}: {heard:?}");
     }

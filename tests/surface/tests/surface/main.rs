@@ -6,8 +6,8 @@ mod from_peers;
 mod in_memory;
 mod in_one_process;
 mod messages;
+mod near_generated;
 mod protocols;
-mod released;
 mod shop;
 
 use actor_testkit::Network;

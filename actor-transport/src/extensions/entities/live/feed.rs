@@ -23,7 +23,7 @@ use tokio::{
 };
 
 use super::{
-    serve::handlers,
+    serve::handler,
     watch::{InterceptedWatch, Notice, OWN_USER, Opening, Update, open},
 };
 use crate::{
@@ -46,16 +46,13 @@ use crate::{
 
 /// The maximum number of users in one update, which has to fit into a message.
 const USERS_TOGETHER: usize = 64;
-/// By default, nodes of version 0.1.2 and earlier end a stream that has stood still for this long.
-const IDLE_TIME_MAX: Duration = Duration::from_secs(60 * 60);
-
 /// The feeds of a node. A feed's task ends with its last receiver.
 #[derive(Default)]
 pub(crate) struct Feeds(WeakTable<ActorId, Feed>);
 
 impl Extension for Feeds {
     fn operations(&self) -> Vec<Handler> {
-        handlers()
+        vec![handler()]
     }
 }
 
@@ -268,7 +265,7 @@ impl Watching {
     /// Watches the entity, and again whenever a watch ends, until an attempt fails permanently.
     async fn watch(&self) {
         let wishes = self.wishes.clone();
-        let heartbeat = self.inner.limits.stream_idle_max.min(IDLE_TIME_MAX) / 3;
+        let heartbeat = self.inner.limits.stream_idle_max / 3;
         let opening: Opening = Arc::new(move || begin_attempt(&wishes, heartbeat));
         let mut pauses = Pauses::OF_CALLS;
         loop {

@@ -8,19 +8,17 @@ use actor_wire::now_or_never;
 use bytes::Bytes;
 use futures_util::TryStreamExt as _;
 
-use super::watch::{
-    METHODS_MAX, OWN_USER, Opened, Request, ShortNotice, Update, WATCH, WATCH_READERS, notices, watch, without_own_user,
-};
+use super::watch::{METHODS_MAX, OWN_USER, Opened, Request, Update, WATCH, notices, watch, without_own_user};
 use crate::{
     Streaming,
-    extensions::entities::{lookup::number, table::Entities, types::with_current_kind},
+    extensions::entities::{lookup::number, table::Entities},
     node::{
         Node, PeerLink,
         calls::{
             admission::{UNKNOWN_METHOD, admit_subscription, renamed},
             arguments::NodeDecoder,
             failures::Served,
-            operation::{Handler, Permission, ReadHeader},
+            operation::{Handler, ReadHeader},
             reply::NodeReply,
         },
         extension::Extension,
@@ -29,24 +27,16 @@ use crate::{
     },
 };
 
-/// Returns the handlers of both operations. They differ only in whether the notices list the readers.
-pub(super) fn handlers() -> Vec<Handler> {
-    let short = |(number, notices): Opened, reply: NodeReply| {
-        let notices = Streaming::endless(notices.map_ok(|notice| (notice.progress, notice.checked)));
-        reply.on_return::<Opened<ShortNotice>>(&(number, notices));
-    };
-    vec![handler(&WATCH_READERS, |opened, reply| reply.on_return(&opened)), handler(&WATCH, short)]
-}
-
-fn handler(operation: &Permission, answer: fn(Opened, NodeReply)) -> Handler {
-    let serve = move |link: &Arc<PeerLink>, body: &Bytes, header: ReadHeader<'_>, mut reply: NodeReply| {
+/// Returns the handler of the operation.
+pub(super) fn handler() -> Handler {
+    let serve = |link: &Arc<PeerLink>, body: &Bytes, header: ReadHeader<'_>, mut reply: NodeReply| {
         let request = match header().and_then(|header| WatchRequest::read(link, body, header)) {
             Ok(request) => request,
             Err(error) => return reply.fail(error),
         };
         let mut serving = Box::pin(async move {
             match request.begin(&mut reply).await {
-                Ok(opened) => answer(opened, reply),
+                Ok(opened) => reply.on_return(&opened),
                 Err(error) => reply.fail(error),
             }
         });
@@ -55,7 +45,7 @@ fn handler(operation: &Permission, answer: fn(Opened, NodeReply)) -> Handler {
             link.inner.runtimes.run(serving);
         }
     };
-    Handler { name: operation.info().name(), serve: Box::new(serve) }
+    Handler { name: WATCH.info().name(), serve: Box::new(serve) }
 }
 
 /// A peer's request to watch an entity that runs on this node.
@@ -75,7 +65,7 @@ impl WatchRequest {
         let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone(), None);
         let Request { kind, key, methods, updates } =
             decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
-        let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
+        let id = EntityId::new(&kind, &key);
         Entities::of(&link.inner).check_access(link, id.kind())?;
         let (entity, watch) = watch(&link.inner, &id)?;
         let methods = methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash)).collect();
@@ -140,21 +130,17 @@ impl Subscriber<'_> {
     }
 }
 
-/// Returns updates that list no other user than this one as present. An earlier release reports it only by its name.
+/// Returns updates that list no other user than this one as present.
 fn only_of_user(updates: Streaming<Update>, user: Option<&str>) -> Streaming<Update> {
     let own = user.map(String::from);
-    let mut has_subscriptions = false;
-    let mut is_named = false;
+    let mut is_present = false;
     Streaming::endless(updates.map_ok(move |mut update| {
-        let was_present = has_subscriptions || is_named;
-        for (user, is_present) in update.users.drain(..) {
+        let was_present = is_present;
+        for (user, has_subscriptions) in update.users.drain(..) {
             if user == OWN_USER {
-                has_subscriptions = is_present;
-            } else if Some(&user) == own.as_ref() {
-                is_named = is_present;
+                is_present = has_subscriptions;
             }
         }
-        let is_present = has_subscriptions || is_named;
         if let Some(own) = &own
             && is_present != was_present
         {

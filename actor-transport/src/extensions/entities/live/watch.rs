@@ -4,17 +4,17 @@ use std::{pin::pin, sync::Arc};
 
 use actor_core::{
     __intercept::{InterceptedCall, Interceptors, Repeats},
-    ActorId, ActorSystem, AnyLocal, As, BoxFuture, Header, InvocationEncoder, MethodInfo, NodeId, Place, RemoteCall,
+    ActorId, ActorSystem, AnyLocal, As, BoxFuture, Header, InvocationEncoder, MethodInfo, Place, RemoteCall,
     SystemError,
 };
 use actor_entity::{EntityId, Progress, Watch};
-use actor_wire::{compat::is_unknown_operation, now};
+use actor_wire::now;
 use futures_util::{
     TryStreamExt as _,
     future::{Either, select},
     stream,
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     Streaming,
@@ -28,13 +28,10 @@ use crate::{
         extension::Extension,
         intercept::outgoing::LeavingCall,
     },
-    protocol::feature,
 };
 
 /// A peer may watch an entity if it may call a method that it subscribes to.
-pub(super) static WATCH: Permission = Permission::new("distributed_actor::Node::watch_entity");
-/// Like `WATCH`, but its notices also say which methods depend on who is present. Version 0.1.1 does not have it.
-pub(super) static WATCH_READERS: Permission = Permission::new("distributed_actor::Node::watch_readers");
+pub(super) static WATCH: Permission = Permission::new("distributed_actor::Node::watch_readers");
 
 /// The users that may be present at one entity through one node, and the bytes of each name.
 const USERS_MAX: usize = 100_000;
@@ -56,10 +53,7 @@ pub(super) struct Request {
 }
 
 /// The entity's number on its node, and the notices.
-pub(super) type Opened<N = Notice> = (u64, Streaming<N>);
-
-/// A notice without its readers.
-pub(super) type ShortNotice = (Progress, u64);
+pub(super) type Opened = (u64, Streaming<Notice>);
 
 /// An item from the subscribers' node to the entity's node. Each is answered with a notice.
 #[derive(Default, Serialize, Deserialize)]
@@ -137,54 +131,16 @@ async fn open_with(inner: Arc<Inner>, id: EntityId, opening: Opening, header: He
                 let (entity, watch) = watch(&node.inner, &id)?;
                 return Ok((Place::Here(entity), notices(watch, without_own_user(opening().1))));
             };
-            let request = || {
-                let (mut methods, updates) = opening();
-                let updates = as_sent_to(&node.inner, actor.node(), updates);
-                methods.truncate(METHODS_MAX);
-                Request { kind: id.kind().into(), key: id.key().into(), methods, updates }
-            };
+            let (mut methods, updates) = opening();
+            methods.truncate(METHODS_MAX);
+            let mut arguments = NodeEncoder::default();
+            arguments.record_argument(&Request { kind: id.kind().into(), key: id.key().into(), methods, updates })?;
             let host = ActorId::new(actor.node(), NODE_INSTANCE);
-            let (number, notices) = match ask(&node, (host, &WATCH_READERS), request(), call.clone()).await {
-                Err(SystemError::UnknownMethod { .. }) => {
-                    let (number, notices) = ask::<ShortNotice>(&node, (host, &WATCH), request(), call).await?;
-                    let notices = notices.map_ok(|(progress, checked)| Notice { progress, checked, readers: None });
-                    (number, Streaming::endless(notices))
-                }
-                answer => answer?,
-            };
+            let (number, notices) = node.remote_call::<As<Opened, false>>(&host, WATCH.info(), arguments, call).await?;
             Ok((Place::There(ActorId::new(actor.node(), number)), notices))
         })
     };
     ask_at_entity(&inner, id, timeout, open).await
-}
-
-/// Sends the request to watch. Fails with `UnknownMethod` if the peer does not have the operation.
-async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
-    node: &Node,
-    (host, operation): (ActorId, &'static Permission),
-    request: Request,
-    call: RemoteCall,
-) -> Result<Opened<N>, SystemError> {
-    let mut arguments = NodeEncoder::default();
-    arguments.record_argument(&request)?;
-    let answer = node.remote_call::<As<Opened<N>, false>>(&host, operation.info(), arguments, call).await;
-    answer.map_err(|error| match error.into() {
-        error if is_unknown_operation(&error) => SystemError::UnknownMethod { method: WATCH.info().name().into() },
-        error => error,
-    })
-}
-
-/// Returns the updates for a peer. An earlier release would list `OWN_USER` as a user without a name.
-fn as_sent_to(inner: &Arc<Inner>, host: NodeId, updates: Streaming<Update>) -> Streaming<Update> {
-    let inner = inner.clone();
-    Streaming::endless(updates.map_ok(move |mut update| {
-        // The peer may not be connected yet when the request is made.
-        let features = inner.peers.attached(host).and_then(|link| link.features());
-        if features.is_none_or(|features| features & feature::OWN_PRESENCE == 0) {
-            update.users.retain(|(user, _)| user != OWN_USER);
-        }
-        update
-    }))
 }
 
 /// Returns the updates of a node that names its users itself.

@@ -92,19 +92,6 @@ fn a_refused_value_stays_in_the_input() {
 }
 
 #[test]
-fn a_value_that_needs_names_is_refused_for_a_reader_without_them() {
-    #[derive(serde::Serialize, serde::Deserialize)]
-    struct Flat {
-        #[serde(flatten)]
-        inner: std::collections::BTreeMap<String, u8>,
-    }
-    let mut out = EncodeBuffer::new();
-    out.set_compact_only(true);
-    let error = Postcard::encode(&Flat { inner: [("a".into(), 1)].into() }, &mut out).unwrap_err();
-    assert!(error.to_string().contains("Flat` needs the encoding with names"), "{error}");
-}
-
-#[test]
 fn many_values_are_read_up_to_the_first_invalid_one() {
     fn assert_reads<T: Serialize + DeserializeOwned + Clone + PartialEq + Debug + 'static>(
         all: Vec<T>,

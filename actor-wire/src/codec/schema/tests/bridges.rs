@@ -263,13 +263,13 @@ fn serde_bytes(bytes: &[u8]) -> Bytes {
 
 #[test]
 fn equal_types_are_the_same() {
-    assert_eq!(compare(&trace::<v1::Team>(false), &trace::<v1::Team>(true), "", false), Ok(None));
-    assert!(matches!(compare(&trace::<v1::Person>(false), &trace::<v2::Person>(true), "", false), Ok(Some(_))));
+    assert_eq!(compare(&trace::<v1::Team>(false), &trace::<v1::Team>(true), ""), Ok(None));
+    assert!(matches!(compare(&trace::<v1::Person>(false), &trace::<v2::Person>(true), ""), Ok(Some(_))));
 }
 
 #[test]
 fn parts_that_have_not_changed_are_read_like_those_of_the_same_version() {
-    let compared = compare(&trace::<v1::Tree>(false), &trace::<v2::Tree>(true), "", false).unwrap().unwrap();
+    let compared = compare(&trace::<v1::Tree>(false), &trace::<v2::Tree>(true), "").unwrap().unwrap();
     let [Shape::Struct(_, fields), ..] = &compared.nodes[..] else { panic!("{compared:?}") };
     let found = fields.iter().map(|field| (field.name(), compared.finding(field.node)));
     let expected =
@@ -297,7 +297,7 @@ fn aliases_of_variants_hide_their_names_so_nothing_else_may_change() {
         color: Color,
     }
     let one = One { color: Color::Green, size: 1 };
-    assert_eq!(compare(&trace::<One>(false), &trace::<One>(true), "", false), Ok(None));
+    assert_eq!(compare(&trace::<One>(false), &trace::<One>(true), ""), Ok(None));
     let error = send::<_, Two>(&one).unwrap_err();
     assert!(error.contains("the enum `Color`, which has variants with aliases"), "{error}");
 }
@@ -308,7 +308,7 @@ fn types_that_follow_a_message_are_compared_and_take_no_bytes() {
     assert_eq!(encode(&follows(&ann())), &[7][..]);
     let same: (u8, Follows<v1::Person>) = send(&follows(&ann())).unwrap();
     assert!(same.1.written().is_some() && !same.1.is_made_up());
-    assert_eq!(compare(&trace::<Follows<v1::Person>>(false), &trace::<Follows<v1::Person>>(true), "", false), Ok(None));
+    assert_eq!(compare(&trace::<Follows<v1::Person>>(false), &trace::<Follows<v1::Person>>(true), ""), Ok(None));
     let (number, other): (u8, Follows<v2::Person>) = send(&follows(&ann())).unwrap();
     assert_eq!(number, 7);
     let written = other.written().unwrap();

@@ -81,7 +81,7 @@ fn a_chain_of_2000_types_is_too_large_to_compare() {
 fn many_names_against_many_names_are_too_much_to_compare() {
     let fields = |of: &str| (0..2000).map(|field| member(&format!("{of}{field}"), 1)).collect();
     let schema = |of| Schema::of(vec![Shape::Struct("A".into(), fields(of)), Shape::U8]);
-    let error = compare(&schema("a"), &schema("b"), "value", false).unwrap_err();
+    let error = compare(&schema("a"), &schema("b"), "value").unwrap_err();
     assert_eq!(error.to_string(), "value: the types are too large to compare");
 }
 
@@ -131,7 +131,7 @@ fn random_changes_to_schemas_and_bytes_do_no_harm() {
         }
         let Ok(schema) = crate::Postcard::read_own::<Schema>(&schema) else { continue };
         if schema.is_valid()
-            && let Ok(compared) = compare(&schema, &reader, "", false)
+            && let Ok(compared) = compare(&schema, &reader, "")
         {
             let value = |schema| {
                 let value = read::<New>(schema, &mut bytes.clone().into(), &DecodeLimits::default(), None);

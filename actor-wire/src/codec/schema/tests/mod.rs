@@ -17,7 +17,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     Mismatch,
-    compare::Rules,
+    compare::Chance,
     shape::{Finding, HasDefault, Member, Schema, Shape},
 };
 use crate::{Codec, CodecError, DecodeLimits, DecodeMemory, EncodeBuffer, Postcard};
@@ -30,8 +30,8 @@ fn trace<T: Serde>(with_defaults: bool) -> Schema {
     <Postcard as Codec<T>>::schema(with_defaults)
 }
 
-fn compare(writer: &Schema, reader: &Schema, path: &str, have_names: bool) -> Result<Option<Schema>, Mismatch> {
-    super::compare::compare(writer, reader, path, Rules { have_names, is_last_chance: false })
+fn compare(writer: &Schema, reader: &Schema, path: &str) -> Result<Option<Schema>, Mismatch> {
+    super::compare::compare(writer, reader, path, Chance::NotLast)
 }
 
 fn read<T: Serde>(
@@ -58,7 +58,7 @@ fn receive<R: Serde>(schema: &Schema, mut bytes: Bytes) -> Result<R, String> {
     if !schema.is_valid() {
         return Err("the schema contradicts itself".into());
     }
-    let compared = compare(schema, &trace::<R>(true), "value", false).map_err(|mismatch| mismatch.to_string())?;
+    let compared = compare(schema, &trace::<R>(true), "value").map_err(|mismatch| mismatch.to_string())?;
     let value = read(compared.as_ref().unwrap_or(schema), &mut bytes, &DecodeLimits::default(), None)
         .map_err(|error| error.to_string())?;
     if bytes.is_empty() { Ok(value) } else { Err(format!("{} bytes are left", bytes.len())) }

@@ -16,7 +16,7 @@ use super::{
     positions::{Year, arrive, upgrade},
     *,
 };
-use crate::{DecodeContext, Reads, codec::named::pack};
+use crate::{DecodeContext, codec::named::pack};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 enum State {
@@ -81,7 +81,7 @@ fn another_version_reads_packed_rows_by_their_names() {
 }
 
 #[test]
-fn each_reader_gets_the_shortest_form_that_it_knows_if_the_message_is_too_long() {
+fn values_are_packed_only_if_the_message_is_too_long() {
     let rows = rows(300);
     let mut out = EncodeBuffer::new();
     let by_key: BTreeMap<_, _> =
@@ -90,9 +90,9 @@ fn each_reader_gets_the_shortest_form_that_it_knows_if_the_message_is_too_long()
     Postcard::encode(&9_u8, &mut out).unwrap();
     Postcard::encode(&by_key, &mut out).unwrap();
     let kept = out.keep();
-    let fitted = |steps: &[(Reads, u64)]| {
+    let fitted = |limits: &[u64]| {
         let mut copy = kept.copy();
-        steps.iter().for_each(|(reads, limit)| copy.fit(*reads, *limit));
+        limits.iter().for_each(|limit| copy.fit(*limit));
         let bytes = copy.into_bytes();
         let context = DecodeContext::new(());
         let mut input = bytes.clone();
@@ -104,12 +104,12 @@ fn each_reader_gets_the_shortest_form_that_it_knows_if_the_message_is_too_long()
     };
     let plain = fitted(&[]);
     let enough = kept.length() as u64;
-    assert!(fitted(&[(Reads::All, enough - 1)]).len() < plain.len() / 4);
-    assert!(!Postcard::is_named(&fitted(&[(Reads::Names, enough - 1)])));
-    assert_eq!(fitted(&[(Reads::All, enough)]), plain);
-    assert_eq!(fitted(&[(Reads::Names, enough)]), plain);
-    // A call is packed before its connection is there, and the peer then turns out to have 0.1.2.
-    assert_eq!(fitted(&[(Reads::All, 1), (Reads::ByteLists, 1)]), plain);
+    let packed = fitted(&[enough - 1]);
+    assert!(packed.len() < plain.len() / 4);
+    assert_eq!(fitted(&[enough]), plain);
+    // A call is fitted to its node's limit, and then to that of its connection.
+    assert_eq!(fitted(&[enough, 1]), packed);
+    assert_eq!(fitted(&[1, 1]), packed);
 }
 
 #[test]

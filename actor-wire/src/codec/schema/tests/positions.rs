@@ -143,10 +143,10 @@ fn exchange(writer: fn(bool) -> Schema, reader: fn(bool) -> Schema) -> [Written;
     let sent = |schema: &MethodSchema| MethodSchema::from_bytes(schema.to_bytes().into()).unwrap();
     let caller = method(writer(true), trace::<()>(true));
     let callee = method(reader(true), trace::<()>(true));
-    let argument = callee.accept_with(&sent(&caller), true).map(|mut written| written.remove(0));
+    let argument = callee.accept(&sent(&caller)).map(|mut written| written.remove(0));
     let caller = method(trace::<()>(true), reader(true));
     let callee = method(trace::<()>(true), writer(true));
-    let result = callee.accept_with(&sent(&caller), true).map(|_| caller.results_of(&sent(&callee)).unwrap().value);
+    let result = callee.accept(&sent(&caller)).map(|_| caller.results_of(&sent(&callee)).unwrap().value);
     [argument, result].map(|written| written.map_err(|mismatch| mismatch.to_string()))
 }
 
@@ -234,52 +234,31 @@ fn a_result_whose_variant_lacks_a_field_is_refused_before_its_method_runs() {
 }
 
 #[test]
-fn a_caller_of_an_earlier_release_is_refused_what_it_cannot_read() {
+fn a_schema_that_was_stored_without_notes_allows_fewer_changes() {
     #[derive(Serialize, Deserialize)]
     struct UserId(u64);
     #[derive(Serialize, Deserialize)]
     struct AccountId(u64);
-    let released = |schema| Schema { notes: None, ..schema };
-    assert_eq!(compare(&released(trace::<UserId>(true)), &trace::<AccountId>(true), "", true), Ok(None));
-    assert!(compare(&trace::<UserId>(true), &released(trace::<AccountId>(true)), "", true).is_err());
-    // It sends a part of unknown structure without names.
+    let without_notes = |schema| Schema { notes: None, ..schema };
+    assert_eq!(compare(&without_notes(trace::<UserId>(true)), &trace::<AccountId>(true), ""), Ok(None));
+    assert!(compare(&trace::<UserId>(true), &without_notes(trace::<AccountId>(true)), "").is_err());
+    // Its value has a part of unknown structure without names.
     let old = trace::<(u8, BTreeMap<Year, u8>)>(true);
     let new = trace::<(u16, BTreeMap<Year, u8>)>(true);
-    assert!(compare(&old, &new, "", true).is_ok());
-    assert!(compare(&released(old), &new, "", true).unwrap_err().to_string().contains("its structure is unknown"));
-}
-
-#[test]
-fn a_reader_without_names_gets_the_compact_bytes_of_each_value() {
-    let mut out = EncodeBuffer::new();
-    for length in [1, 3000] {
-        Postcard::encode(&(Year(2000), vec![7_u8; length]), &mut out).unwrap();
-        Postcard::encode(&9_u8, &mut out).unwrap();
-    }
-    let kept = out.keep();
-    let mut named = kept.copy();
-    let mut compact = kept.copy();
-    named.adapt_to(crate::Reads::Names);
-    compact.adapt_to(crate::Reads::Compact);
-    assert!(Postcard::is_named(&named.into_bytes()));
-    let expected = postcard::to_allocvec(&(2000_u16, vec![7_u8], 9_u8, 2000_u16, vec![7_u8; 3000], 9_u8)).unwrap();
-    assert_eq!(compact.into_bytes(), expected);
+    assert!(compare(&old, &new, "").is_ok());
+    assert!(compare(&without_notes(old), &new, "").unwrap_err().to_string().contains("its structure is unknown"));
 }
 
 #[test]
 fn long_lists_of_bytes_keep_their_length_beside_names() {
     let bytes: Vec<u8> = (0..1_500_000).map(|index| 128 | index as u8).collect();
     let plain = encode(&(json!(1), bytes.clone()));
-    assert!(plain.len() < 1_500_100 && !plain[..40].contains(&25));
+    assert!(plain.len() < 1_500_100);
     assert!(arrive(plain, &Ok(None)) == Ok((json!(1), bytes.clone())));
 
-    let mut out = EncodeBuffer::new();
-    Postcard::encode(&Tagged::Only { value: bytes.clone() }, &mut out).unwrap();
-    let kept = out.keep();
-    let mut released = kept.copy();
-    released.adapt_to(crate::Reads::Names);
-    assert!(kept.copy().len() < 1_500_100 && released.len() > 4_500_000);
-    let Tagged::Only::<Vec<u8>> { value } = arrive(kept.copy().into_bytes(), &Ok(None)).unwrap();
+    let tagged = encode(&Tagged::Only { value: bytes.clone() });
+    assert!(tagged.len() < 1_500_100);
+    let Tagged::Only::<Vec<u8>> { value } = arrive(tagged, &Ok(None)).unwrap();
     assert!(value == bytes);
 }
 

@@ -9,7 +9,6 @@ use super::{
     positions::{Year, arrive},
     *,
 };
-use crate::Reads;
 
 thread_local! {
     static READS: Cell<u32> = const { Cell::new(0) };
@@ -75,21 +74,6 @@ fn a_value_is_read_back_each_time_unless_its_type_is_known_to_read_it() {
 }
 
 #[test]
-fn a_value_with_names_keeps_its_compact_form_for_the_first_release() {
-    types! {
-        struct Basket { #[serde(default, skip_serializing_if = "Option::is_none")] note: Option<u8>, count: u8 }
-    }
-    for note in [None, None, Some(1), Some(2), None, Some(3)] {
-        let value = (Year(2000), Basket { note, count: 1 });
-        let mut out = EncodeBuffer::new();
-        Postcard::encode(&value, &mut out).unwrap();
-        out.adapt_to(Reads::Compact);
-        assert_eq!(Postcard::check_compact(&out).is_ok(), note.is_some());
-        assert_eq!(arrive(out.into_bytes(), &Ok(None)), Ok(value));
-    }
-}
-
-#[test]
 fn harmless_values_prove_nothing_of_those_that_would_change() {
     fn five() -> Option<u8> {
         Some(5)
@@ -146,11 +130,8 @@ fn a_whole_json_value_is_written_as_one_that_was_checked() {
         nested(200),
         nested(300),
     ];
-    for (value, reads) in values.iter().flat_map(|value| [Reads::Compact, Reads::Names, Reads::All].map(|r| (value, r)))
-    {
+    for value in &values {
         let [mut direct, mut checked] = [EncodeBuffer::new(), EncodeBuffer::new()];
-        direct.set_reads(reads);
-        checked.set_reads(reads);
         let is_sent = Postcard::encode(value, &mut direct).is_ok();
         assert_eq!(is_sent, Postcard::encode(&Checked(value.clone()), &mut checked).is_ok(), "{value}");
         if is_sent {

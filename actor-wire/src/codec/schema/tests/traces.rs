@@ -24,7 +24,7 @@ fn assert_whole<T: Serialize + DeserializeOwned + 'static>(values: impl IntoIter
     let schema = trace::<T>(false);
     assert!(schema.is_valid(), "{ty}: {schema:?}");
     assert!(!schema.nodes.iter().any(|shape| matches!(shape, Shape::Opaque(_))), "{ty}: {schema:?}");
-    assert_eq!(compare(&schema, &trace::<T>(true), ty, false), Ok(None));
+    assert_eq!(compare(&schema, &trace::<T>(true), ty), Ok(None));
     for value in values {
         let mut field = Schema::of(vec![Shape::Struct("Nothing".into(), vec![])]);
         let shifted = schema.nodes.iter().cloned().map(|mut shape| {
@@ -229,6 +229,4 @@ fn a_type_that_panics_is_known_by_its_name() {
     let mut out = EncodeBuffer::new();
     Postcard::encode(&Fragile, &mut out).unwrap();
     assert!(Postcard::is_named(out.as_slice().unwrap()));
-    out.adapt_to(crate::Reads::Compact);
-    assert_eq!(out.into_bytes(), &[7][..]);
 }

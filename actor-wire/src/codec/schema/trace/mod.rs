@@ -3,7 +3,7 @@
 //! One value does not show all. So this is repeated: each time with another variant of an enum, or with another value
 //! in place of one that the type has refused.
 //!
-//! Released nodes compare hashes of the nodes that this finds, and store them. So the made-up values and their order must
+//! Nodes compare hashes of the nodes that this finds, and store them. So the made-up values and their order must
 //! stay as they are. Whatever else is found out becomes a [`Note`].
 
 mod aliases;

@@ -1,4 +1,4 @@
-//! Programs of released versions that come close to what the macro generates. Most of them only have to compile.
+//! Programs that come close to what the macro generates. Most of them only have to compile.
 
 #![allow(dead_code, clippy::unused_self, reason = "see above")]
 

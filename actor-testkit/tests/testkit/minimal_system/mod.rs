@@ -1,4 +1,4 @@
-//! The system that the manual of version 0.1.4 shows. It has only the trait's defaults, and still passes the contract.
+//! A system that has only the trait's defaults, and still passes the contract.
 
 use std::time::Duration;
 
