@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{NodeId, compat, concealed, deadline_hint::limits_of_deadline};
+use crate::{NodeId, concealed, deadline_hint::limits_of_deadline, forms};
 
 /// The error of a call: the method's own error, or a failure of the system.
 ///
@@ -492,7 +492,7 @@ impl SystemError {
     /// Returns the pause after which the caller may try again, if an interceptor has rejected the call with `Rejection::too_many`.
     #[must_use]
     pub fn retry_after(&self) -> Option<Duration> {
-        compat::pause_in(self)
+        forms::pause_in(self)
     }
 
     /// Returns the name of the variant, for statistics.

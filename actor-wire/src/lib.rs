@@ -42,9 +42,9 @@ mod trace_parent;
 // Encoding, and the descriptions of methods.
 mod codec;
 #[doc(hidden)]
-pub mod compat;
-#[doc(hidden)]
 pub mod compression;
+#[doc(hidden)]
+pub mod forms;
 mod invocation;
 mod method_info;
 mod rare_fields;
@@ -61,10 +61,10 @@ pub use self::{
         Codec, CodecError, DecodeContext, DecodeLimits, DecodeMemory, EncodeBuffer, Follows, Member, MethodSchema,
         MethodTypes, Mismatch, Postcard, Results, Schema, Segments, Shape, Trial, Via,
     },
-    compat::ChainLink,
     dead_letter::DeadLetter,
     error::{CallError, ConnectionLost, NetworkError, Never, Outcome, SystemError, SystemFailure},
     exit::{Cause, Exit, ExitReason, Terminated},
+    forms::ChainLink,
     future::BoxFuture,
     identity::{ActorId, ActorIdentity, NodeId, ParseIdError},
     invocation::{Arguments, InvocationDecoder, InvocationEncoder, Permit, ResultHandler},

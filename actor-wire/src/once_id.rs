@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{SystemError, compat::Refusal};
+use crate::{SystemError, forms::Refusal};
 
 /// Identifies a call that is to take effect once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 //! To add an option of calls:
 //!
 //! 1. Add a field to `RareFields`. The header carries it from there on, through mailboxes, forwarders and repeats.
-//! 2. Give it a form in `compat/chain.rs`. A node of the last release must be able to ignore that, or to do without it.
+//! 2. Give it a form in `forms/chain.rs`. A node of the last release must be able to ignore that, or to do without it.
 //! 3. In the core's `call/options.rs`, add the method of `Call` that sets it, and the method of `Context` that reads
 //!    it.
 //! 4. Pass it to other actor systems in `RemoteCall::header`, which does not compile until it names the field.

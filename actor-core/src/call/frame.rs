@@ -346,7 +346,7 @@ mod tests {
 
     #[test]
     fn the_outer_scope_is_back_after_a_panic() {
-        let link = actor_wire::compat::link(1, "a".into(), "m".into());
+        let link = actor_wire::forms::link(1, "a".into(), "m".into());
         let mut inner = MethodFrame::from(CallScope::from_links(vec![link], None));
         let result =
             std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| within(&mut inner, || panic!("expected"))));

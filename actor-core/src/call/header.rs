@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_wire::{FOR_EVER, Instant, RareFields, after, compat, now};
+use actor_wire::{FOR_EVER, Instant, RareFields, after, forms, now};
 
 use crate::{CallScope, ChainLink, CodecError, OnceReply, Outcome, SystemError, TraceParent, later};
 
@@ -141,7 +141,7 @@ impl Header {
             return Vec::new();
         }
         let links = self.parent.as_ref().map(CallScope::to_links);
-        compat::encode_chain(links, self.rare.as_deref().unwrap_or(&RareFields::default()))
+        forms::encode_chain(links, self.rare.as_deref().unwrap_or(&RareFields::default()))
     }
 
     /// Reads a peer's [chain](Self::encode_chain) and trace. The header's parent has to be the scope of that peer.
@@ -157,7 +157,7 @@ impl Header {
         correct: impl FnOnce(&mut Vec<ChainLink>, &mut RareFields),
     ) -> Result<(), CodecError> {
         let mut rare = RareFields { trace, ..RareFields::default() };
-        let mut links = compat::decode_chain(chain, &mut rare)?;
+        let mut links = forms::decode_chain(chain, &mut rare)?;
         correct(&mut links, &mut rare);
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
         self.parent = CallScope::from_links(links, peer).or(self.parent.take());

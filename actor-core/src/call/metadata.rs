@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actor_wire::compat::USER;
+use actor_wire::forms::USER;
 
 use crate::SystemError;
 

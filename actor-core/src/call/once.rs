@@ -11,7 +11,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use actor_wire::{compat::Refusal, lock};
+use actor_wire::{forms::Refusal, lock};
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 

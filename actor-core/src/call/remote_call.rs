@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use actor_wire::{FOR_EVER, Instant, RareFields, compat, now};
+use actor_wire::{FOR_EVER, Instant, RareFields, forms, now};
 use serde::{Deserialize, Serialize};
 
 use super::{caller_types, header::Header};
@@ -108,7 +108,7 @@ impl RemoteCall {
         CallHeader {
             timeout: self.timeout,
             chain: self.parent.as_ref().map(CallScope::to_links).unwrap_or_default(),
-            options: compat::join_options(self.trace, types, credential.as_ref()),
+            options: forms::join_options(self.trace, types, credential.as_ref()),
         }
     }
 
@@ -217,11 +217,11 @@ impl CallHeader {
     /// The receiving system checks it before it executes the call. The method never sees it.
     #[must_use]
     pub fn credential(&self) -> Option<&str> {
-        compat::credential_in(self.options.as_deref()?)
+        forms::credential_in(self.options.as_deref()?)
     }
 
     fn trace(&self) -> Option<TraceParent> {
-        compat::trace_in(self.options.as_deref()?)
+        forms::trace_in(self.options.as_deref()?)
     }
 }
 
@@ -241,7 +241,7 @@ impl From<CallHeader> for IncomingCall {
     fn from(header: CallHeader) -> Self {
         let mut call = Self::new(header.timeout);
         call.trace = header.trace();
-        call.caller_types = header.options.as_deref().and_then(compat::types_in).map(Box::from);
+        call.caller_types = header.options.as_deref().and_then(forms::types_in).map(Box::from);
         call.parent = CallScope::from_links(header.chain, None);
         call
     }

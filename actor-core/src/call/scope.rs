@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use actor_wire::{Instant, compat};
+use actor_wire::{Instant, forms};
 
 use super::{
     follow_up::Repliers,
@@ -103,12 +103,12 @@ impl CallScope {
     /// Creates the scope for a call that is an attempt of the post with this id. For actor systems.
     #[must_use]
     pub fn of_post(id: String, call: u64, peer: Option<Peer>) -> Option<Self> {
-        Self::from_links(vec![compat::post_link(call, id)], peer)
+        Self::from_links(vec![forms::post_link(call, id)], peer)
     }
 
     /// Returns the id of the post, if this scope stands for one.
     pub(crate) fn post_id(&self) -> Option<String> {
-        compat::is_post(self.method()).then(|| self.actor())
+        forms::is_post(self.method()).then(|| self.actor())
     }
 
     /// Creates the scope for a call that was made on another node by code outside of any actor.
@@ -305,7 +305,7 @@ impl CallScope {
         let mut metadata = Metadata::default();
         // On the wire, metadata has the form of further links. Separate it from the calls.
         links.retain(|link| {
-            let Some((key, value)) = compat::metadata_in(link) else { return true };
+            let Some((key, value)) = forms::metadata_in(link) else { return true };
             metadata.push(key, value);
             false
         });
@@ -324,10 +324,10 @@ impl CallScope {
     #[must_use]
     pub fn to_links(&self) -> Vec<ChainLink> {
         let mut links: Vec<_> =
-            self.chain().map(|scope| compat::link(scope.0.call, scope.actor(), scope.method().into())).collect();
+            self.chain().map(|scope| forms::link(scope.0.call, scope.actor(), scope.method().into())).collect();
         links.reverse();
         let metadata = self.metadata().into_iter().flat_map(Metadata::iter);
-        links.extend(metadata.map(|(key, value)| compat::metadata_link(key, value)));
+        links.extend(metadata.map(|(key, value)| forms::metadata_link(key, value)));
         links
     }
 
@@ -475,7 +475,7 @@ mod tests {
 
     #[test]
     fn a_chain_survives_its_way_over_the_wire() {
-        let links: Vec<_> = (1..=3).map(|call| compat::link(call, format!("a{call}"), format!("m{call}"))).collect();
+        let links: Vec<_> = (1..=3).map(|call| forms::link(call, format!("a{call}"), format!("m{call}"))).collect();
         let scope = CallScope::from_links(links.clone(), None).unwrap();
         assert_eq!(scope.to_links(), links);
         assert_eq!(scope.depth(), 3);
@@ -484,7 +484,7 @@ mod tests {
 
     #[test]
     fn a_very_long_chain_is_dropped_without_recursion() {
-        let links = (0..200_000).map(|call| compat::link(call, String::new(), String::new())).collect();
+        let links = (0..200_000).map(|call| forms::link(call, String::new(), String::new())).collect();
         drop(CallScope::from_links(links, None));
     }
 }

@@ -16,7 +16,7 @@ use std::{
     time::SystemTime,
 };
 
-use actor_wire::{compat::Refusal, lock, now};
+use actor_wire::{forms::Refusal, lock, now};
 
 use super::{
     effects::EntityPart,

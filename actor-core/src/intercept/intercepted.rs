@@ -2,7 +2,7 @@
 
 use std::{any::Any, fmt, future::poll_fn, mem, sync::Arc, task::Poll};
 
-use actor_wire::{Instant, compat::USER};
+use actor_wire::{Instant, forms::USER};
 
 use super::{ended::Ended, run::Run, state::Shared};
 use crate::{CallScope, Credential, Header, MethodInfo, Peer, SystemError, call::metadata::Metadata};

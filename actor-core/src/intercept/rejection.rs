@@ -2,7 +2,7 @@
 
 use std::{error::Error, fmt, sync::Arc, time::Duration};
 
-use actor_wire::compat;
+use actor_wire::forms;
 
 use crate::SystemError;
 
@@ -27,7 +27,7 @@ impl Rejection {
     /// Replicas do not send it to another server. A gateway answers with 429 and `Retry-After`, or `RESOURCE_EXHAUSTED`.
     #[must_use]
     pub fn too_many(pause: Duration) -> Self {
-        Self(Arc::new(compat::too_many(pause)))
+        Self(Arc::new(forms::too_many(pause)))
     }
 
     /// Refuses a call that this server cannot take now, for example because its store of tokens is down. The caller reads `why`.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actor_wire::compat;
+use actor_wire::forms;
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -58,12 +58,12 @@ impl Message {
     pub(super) fn to_scope(&self) -> Option<CallScope> {
         // A message consists of bytes, strings and numbers, so encoding it cannot fail.
         let bytes = postcard::to_extend(self, Vec::new()).unwrap_or_default();
-        CallScope::from_links(vec![compat::stream_link(to_text(&bytes))], None)
+        CallScope::from_links(vec![forms::stream_link(to_text(&bytes))], None)
     }
 
     fn in_header(header: &Header) -> Result<Self, CodecError> {
         let links = header.parent.as_ref().map(CallScope::to_links).unwrap_or_default();
-        let text = links.iter().find_map(compat::stream_message_in);
+        let text = links.iter().find_map(forms::stream_message_in);
         let text = text.ok_or_else(|| CodecError::new("the actor system has not sent the call's header"))?;
         let message = from_text(text).and_then(|bytes| Postcard::read_own(&bytes));
         message.map_err(|why| CodecError::new(format_args!("the actor system has changed the call's header: {why}")))

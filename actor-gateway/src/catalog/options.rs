@@ -9,7 +9,7 @@ use actor_core::{
 #[cfg(feature = "entities")]
 use actor_transport::__private::LetIn;
 use actor_transport::NamedActor;
-use actor_wire::compat::USER;
+use actor_wire::forms::USER;
 use axum::http::{Extensions, HeaderMap};
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 use tonic::Code;
@@ -257,7 +257,7 @@ impl Options {
     pub(crate) fn adopt(&mut self, passed: &LetIn) {
         let Some(scope) = passed.header.parent.clone() else { return };
         let links = scope.to_links();
-        for (key, value) in links.iter().filter_map(actor_wire::compat::metadata_in) {
+        for (key, value) in links.iter().filter_map(actor_wire::forms::metadata_in) {
             if self.scope.metadata_value(key) != Some(value) {
                 self.metadata.retain(|(known, _)| known != key);
                 self.metadata.push((key.into(), value.into()));

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{EncodeBuffer, FOR_EVER, Instant, SystemError, compat::has_credential, store_waker};
+use actor_wire::{EncodeBuffer, FOR_EVER, Instant, SystemError, forms::has_credential, store_waker};
 use bytes::Bytes;
 
 use super::{Leaving, Session, keep_earlier};

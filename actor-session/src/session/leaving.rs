@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use actor_wire::{ActorId, DeadLetter, NetworkError, NodeId, compat::RECEIPT_INSTANCE};
+use actor_wire::{ActorId, DeadLetter, NetworkError, NodeId, forms::RECEIPT_INSTANCE};
 
 use super::{Session, closing::errors_of};
 use crate::{

@@ -1,6 +1,6 @@
 //! Receiving frames.
 
-use actor_wire::{Instant, compat::RECEIPT_INSTANCE};
+use actor_wire::{Instant, forms::RECEIPT_INSTANCE};
 use bytes::{Bytes, BytesMut};
 
 use super::Session;

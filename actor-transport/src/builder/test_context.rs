@@ -3,7 +3,7 @@
 use std::{fmt, ops::Deref, sync::OnceLock, time::SystemTime};
 
 use actor_core::{ActorRef, ActorSystem, CallScope, Context, DistributedActor, ExitReason, Settings};
-use actor_wire::{compat, now_or_never};
+use actor_wire::{forms, now_or_never};
 use tokio::runtime::Builder;
 
 #[cfg(feature = "entities")]
@@ -113,7 +113,7 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
             Some(key) => Context::detached(node.clone(), id, key, self.is_new),
             None => Context::detached_actor(node.clone(), id),
         };
-        let metadata = self.user.iter().map(|user| compat::metadata_link(compat::USER, user)).collect();
+        let metadata = self.user.iter().map(|user| forms::metadata_link(forms::USER, user)).collect();
         context.set_detached_scope(CallScope::from_links(metadata, None));
         Fixture { context, _own: own, _node: node, _runtime: OwnRuntime::of(runtime) }
     }

@@ -12,7 +12,7 @@ use std::{
 use actor_core::{ActorId, NodeId, SystemError};
 use actor_entity::EntityId;
 use actor_wire::{
-    compat::{ASK_THERE, ASK_THERE_IF_KNOWN},
+    forms::{ASK_THERE, ASK_THERE_IF_KNOWN},
     lock,
 };
 use futures_util::{StreamExt, stream::FuturesUnordered};

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{Postcard, ResultHandler};
-use actor_wire::{compat::is_about_entities, now};
+use actor_wire::{forms::is_about_entities, now};
 use tokio::time::sleep;
 
 use super::{search::Whereabouts, table::Entities};

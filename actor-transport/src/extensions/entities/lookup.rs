@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_core::{ActorId, AnyLocal, NodeId, SystemError};
 use actor_entity::EntityId;
-use actor_wire::compat::{ASK_THERE, ASK_THERE_IF_KNOWN, StoreNews, is_about_entities};
+use actor_wire::forms::{ASK_THERE, ASK_THERE_IF_KNOWN, StoreNews, is_about_entities};
 
 use super::{
     names::{entity_named, not_hosted},

@@ -2,7 +2,7 @@
 
 use actor_core::SystemError;
 use actor_entity::EntityId;
-use actor_wire::compat::{entity_of_name, name_of_entity};
+use actor_wire::forms::{entity_of_name, name_of_entity};
 
 use crate::extensions::cluster::Member;
 

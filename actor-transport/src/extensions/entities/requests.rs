@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use actor_core::{BoxFuture, NodeId, OneLine, Outcome, Pauses, SystemError};
 use actor_entity::{AnyHost, EntityId, KeyRange, OpenPost};
-use actor_wire::{compat::is_unknown_operation, later, now};
+use actor_wire::{forms::is_unknown_operation, later, now};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{

@@ -8,7 +8,7 @@ use std::{
 use actor_core::{ActorId, BoxFuture, Header, NodeId, SystemError};
 use actor_entity::EntityId;
 use actor_wire::{
-    compat::{ASK_THERE, ASK_THERE_IF_KNOWN},
+    forms::{ASK_THERE, ASK_THERE_IF_KNOWN},
     lock, now,
 };
 use tokio::time::sleep;

@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{NodeId, SystemError};
-use actor_wire::{compat::StoreNews, now};
+use actor_wire::{forms::StoreNews, now};
 use tokio::time::sleep;
 
 use super::{names::can_stand_in, table::Entities};

@@ -10,7 +10,7 @@ use actor_core::{
     ActorId, AnyRef, BoxFuture, CallError, CallSide, CodecError, DecodeContext, IncomingCall, MethodInfo, Outcome,
     SystemError,
 };
-use actor_wire::{compat::Refusal, now};
+use actor_wire::{forms::Refusal, now};
 use bytes::Bytes;
 
 use crate::{

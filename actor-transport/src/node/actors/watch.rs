@@ -8,7 +8,7 @@ use std::{
 };
 
 use actor_core::{ActorId, BoxFuture, NetworkError, Never, NodeId, SystemError, Terminated};
-use actor_wire::{compat::RECEIPT_INSTANCE, lock, now_or_never};
+use actor_wire::{forms::RECEIPT_INSTANCE, lock, now_or_never};
 use tokio::sync::oneshot;
 
 use crate::{

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actor_core::{AnyLocal, CancelToken, Incoming, IncomingCall, MethodInfo, MethodTypes};
-use actor_wire::{IN_PAGE, compat::Refusal};
+use actor_wire::{IN_PAGE, forms::Refusal};
 
 use super::{
     arguments::NodeDecoder,

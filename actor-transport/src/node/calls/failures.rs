@@ -10,7 +10,7 @@ use actor_core::{
     __macro::MethodParts, __spans::note_refusal, ActorId, CallSide, ErrorType, Header, LogLimit, MethodInfo, OneLine,
     Outcome, SystemError, TraceParent,
 };
-use actor_wire::{Instant, compat::Refusal, now};
+use actor_wire::{Instant, forms::Refusal, now};
 
 use super::{
     admission::listed_method,

@@ -11,7 +11,7 @@ use std::{
 use actor_core::{
     AnyLocal, BoxFuture, CallError, CancelToken, Header, Incoming, MethodInfo, OnceId, OnceReply, Outcome, SystemError,
 };
-use actor_wire::{OnDrop, compat::Refusal, now, now_or_never};
+use actor_wire::{OnDrop, forms::Refusal, now, now_or_never};
 use tokio::sync::oneshot;
 
 use super::{

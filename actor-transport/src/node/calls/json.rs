@@ -3,7 +3,7 @@
 use std::task::{Context, Poll, ready};
 
 use actor_core::{__json::JsonForms, CallError, MethodInfo};
-use actor_wire::compat::Refusal;
+use actor_wire::forms::Refusal;
 use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},

@@ -11,7 +11,7 @@ use actor_core::{
     __intercept::Interceptors, AnyResult, Awaited, AwaitedResult, BoxFuture, CallSide, CodecError, ErrorType, Header,
     MethodInfo, NameTable, NodeId, Outcome, SystemError, catch_panic,
 };
-use actor_wire::{IN_PAGE, compat::Refusal, now};
+use actor_wire::{IN_PAGE, forms::Refusal, now};
 use bytes::Bytes;
 use tracing::Span;
 

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{ActorId, CancelToken, DeadLetter, Header, MethodInfo, MethodTypes, SystemError, TraceParent};
-use actor_wire::{Instant, Terminated, compat::unknown_operation, now};
+use actor_wire::{Instant, Terminated, forms::unknown_operation, now};
 
 use super::{
     admission::{admit_call, admit_unknown},

@@ -15,7 +15,7 @@ use std::{
 use actor_core::{Pauses, Terminated};
 use actor_wire::{
     Instant,
-    compat::RECEIPT_INSTANCE,
+    forms::RECEIPT_INSTANCE,
     later, lock, now,
     runtime::{sleep, sleep_until},
 };

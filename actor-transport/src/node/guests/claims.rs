@@ -8,7 +8,7 @@
 use actor_core::{ChainLink, Header, OnceId, SystemError};
 use actor_wire::{
     RareFields,
-    compat::{self, USER},
+    forms::{self, USER},
 };
 
 use crate::node::PeerLink;
@@ -37,15 +37,15 @@ impl PeerLink {
     /// Replaces what a call claims about its user by what this node knows of the connection. The hooks see the result.
     pub(crate) fn correct_claims(&self, chain: &mut Vec<ChainLink>, rare: &RareFields) {
         let SpeaksFor::Only(user) = self.speaks_for(None) else {
-            if chain.iter().any(|link| matches!(compat::metadata_in(link), Some((USER, _)))) {
+            if chain.iter().any(|link| matches!(forms::metadata_in(link), Some((USER, _)))) {
                 self.inner.guests.note_user();
             }
             return;
         };
-        chain.retain(|entry| !compat::needs_trust(entry));
+        chain.retain(|entry| !forms::needs_trust(entry));
         match user {
-            Some(user) => chain.push(compat::metadata_link(USER, user)),
-            None if rare.once.is_some() => chain.push(compat::metadata_link(OnceId::OWNER, NO_USER)),
+            Some(user) => chain.push(forms::metadata_link(USER, user)),
+            None if rare.once.is_some() => chain.push(forms::metadata_link(OnceId::OWNER, NO_USER)),
             None => {}
         }
     }
@@ -84,7 +84,7 @@ impl PeerLink {
             return header.encode_chain();
         }
         let mut links = parent.as_shown_to(self.user()).to_links();
-        links.retain(|link| !matches!(compat::metadata_in(link), Some((OnceId::OWNER, _))));
-        compat::encode_chain(Some(links), header.rare.as_deref().unwrap_or(&RareFields::default()))
+        links.retain(|link| !matches!(forms::metadata_in(link), Some((OnceId::OWNER, _))));
+        forms::encode_chain(Some(links), header.rare.as_deref().unwrap_or(&RareFields::default()))
     }
 }

@@ -26,7 +26,7 @@ use std::{
 };
 
 use actor_core::{CallScope, CancelToken, Header, MethodInfo, NodeId, Peer, SystemError, catch_panic};
-use actor_wire::{Instant, compat, later, lock, now, runtime::AbortHandle};
+use actor_wire::{Instant, forms, later, lock, now, runtime::AbortHandle};
 use tokio::sync::Notify;
 
 use self::{
@@ -279,7 +279,7 @@ impl PeerLink {
             let peer = Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
                 .with_values(terms.values);
             let peer = self.with_check_of_references(peer);
-            let metadata = terms.user.iter().map(|user| compat::metadata_link(compat::USER, &user.name)).collect();
+            let metadata = terms.user.iter().map(|user| forms::metadata_link(forms::USER, &user.name)).collect();
             let of_user = CallScope::from_links(metadata, Some(peer.clone()));
             let _ = self.caller.set(of_user.unwrap_or_else(|| CallScope::of_peer(peer)));
             let _ = self.identity.set(identity);

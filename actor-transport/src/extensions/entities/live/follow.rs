@@ -7,7 +7,7 @@ use actor_core::{
     ThrownOf,
 };
 use actor_entity::{Cursor, Follower, UNLOADED};
-use actor_wire::compat::USER;
+use actor_wire::forms::USER;
 use futures_util::{FutureExt as _, stream};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{

@@ -12,7 +12,7 @@ use actor_core::{
     BoxFuture, CallError, CallResult, Callable, Codec, DecodeContext, EncodeBuffer, LiveSystem, Method, MethodInfo,
     Never, Place, Postcard, Query, Reply, ResultHandler, Subscribing, SystemError, catch_panic,
 };
-use actor_wire::{compat::USER, lock};
+use actor_wire::{forms::USER, lock};
 use bytes::Buf as _;
 use futures_util::{Stream, StreamExt as _, stream};
 

@@ -6,7 +6,7 @@
 use std::{future::pending, pin::Pin, sync::Arc, task::Waker, time::Duration};
 
 use actor_core::{ActorId, Header, NodeId, Outcome, Pauses, SystemError};
-use actor_wire::{Instant, OnDrop, after, compat::Refusal, now, now_or_never};
+use actor_wire::{Instant, OnDrop, after, forms::Refusal, now, now_or_never};
 
 use super::{cost::Verdict, directory::Wanted, driver::Replicas};
 use crate::{
