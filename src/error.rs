@@ -1,4 +1,3 @@
-pub use actor_core::ConnectionLost;
 pub use actor_core::{
     CallError, Cause, CodecError, Exit, ExitReason, NetworkError, Never, Outcome, ParseIdError, ParseTraceParentError,
     SystemError, SystemFailure, Terminated, TextError,

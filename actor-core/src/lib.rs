@@ -125,7 +125,6 @@ pub use self::{
     },
     tidy_list::push_and_tidy,
 };
-pub use actor_wire::ConnectionLost;
 #[cfg(feature = "protobuf")]
 pub use actor_wire::Protobuf;
 pub use actor_wire::{

@@ -84,13 +84,6 @@ impl<S> SupervisorBuilder<S> {
         self
     }
 
-    /// The old name of [`dispatcher`](Self::dispatcher).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn locality(self, dispatcher: &Dispatcher) -> Self {
-        self.dispatcher(dispatcher)
-    }
-
     /// Lets other nodes use the supervisor: list, start and stop its children, stop it, link to it, and watch it.
     ///
     /// Without this they cannot, even with a reference. `NodeBuilder::authorize` still decides which peer may do what.

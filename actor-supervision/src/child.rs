@@ -291,20 +291,6 @@ impl<S> Child<S> {
         self
     }
 
-    /// The old name of [`dispatcher`](Self::dispatcher).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn locality(self, dispatcher: &Dispatcher) -> Self {
-        self.dispatcher(dispatcher)
-    }
-
-    /// The old name of [`without_dispatcher`](Self::without_dispatcher).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn without_locality(self) -> Self {
-        self.without_dispatcher()
-    }
-
     /// Marks the child as significant: if it ends and is not restarted, the supervisor may end too. See
     /// [`AutoShutdown`](crate::AutoShutdown).
     #[must_use]

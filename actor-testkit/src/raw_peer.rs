@@ -19,7 +19,7 @@ use bytes::{Buf, Bytes, BytesMut};
 ///     RawPeer,
 ///     protocol::{Frame, HelloConfig},
 /// };
-/// use distributed_actor::{Limits, MemoryTransport, Node, NodeId};
+/// use distributed_actor::{Limits, Node, NodeId, transport::MemoryTransport};
 ///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

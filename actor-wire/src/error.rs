@@ -609,9 +609,6 @@ impl Display for NetworkError {
 /// The node of a [`NetworkError`] without one. Real ids are random or counted up, so none is this close to the top.
 const NO_NODE: NodeId = NodeId::from_bits(u128::MAX - 0x6e6f_6e65);
 
-/// An alias of [`NetworkError`].
-pub type ConnectionLost = NetworkError;
-
 /// Converts a system's own error to a [`SystemError`].
 pub fn system_error<F: SystemFailure>(error: &F) -> SystemError {
     match (error as &dyn Any).downcast_ref::<SystemError>() {

@@ -62,7 +62,7 @@ pub use self::{
         MethodTypes, Mismatch, Postcard, Results, Schema, Segments, Shape, Trial, Via,
     },
     dead_letter::DeadLetter,
-    error::{CallError, ConnectionLost, NetworkError, Never, Outcome, SystemError, SystemFailure},
+    error::{CallError, NetworkError, Never, Outcome, SystemError, SystemFailure},
     exit::{Cause, Exit, ExitReason, Terminated},
     forms::ChainLink,
     future::BoxFuture,

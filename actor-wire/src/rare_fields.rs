@@ -6,7 +6,7 @@
 //! 2. Give it a form in `forms/chain.rs`. A node of the last release must be able to ignore that, or to do without it.
 //! 3. In the core's `call/options.rs`, add the method of `Call` that sets it, and the method of `Context` that reads
 //!    it.
-//! 4. Pass it to other actor systems in `RemoteCall::header`, which does not compile until it names the field.
+//! 4. Pass it to other actor systems in `RemoteCall::header_with_types`, which does not compile until it names the field.
 
 use std::{any::Any, fmt, panic::AssertUnwindSafe, sync::Arc};
 

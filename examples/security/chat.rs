@@ -10,7 +10,9 @@
 //! Members do not send their names. The chat calls `ctx.peer()`, which returns the name in the certificate of the
 //! calling node.
 
-use distributed_actor::{ActorRef, Context, Node, Peer, TlsTransport, distributed_actor, security::DevelopmentCa};
+use distributed_actor::{
+    ActorRef, Context, Node, distributed_actor, security::DevelopmentCa, system::Peer, transport::TlsTransport,
+};
 
 #[derive(Default)]
 struct Chat {

@@ -12,8 +12,9 @@
 use std::{env, error::Error, fs, path::Path, process::Stdio, time::Duration};
 
 use distributed_actor::{
-    ActorRef, Node, QuicTransport, distributed_actor,
+    ActorRef, Node, distributed_actor,
     security::{DevelopmentCa, Identity, Tls, Trust},
+    transport::QuicTransport,
 };
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, BufReader},

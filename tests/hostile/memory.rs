@@ -9,7 +9,8 @@ use std::{sync::Arc, time::Duration};
 use actor_testkit::{Heap, Network, RawPeer};
 use actor_transport::protocol::{CallId, ChunkOf, Frame, HelloConfig, Request};
 use distributed_actor::{
-    ActorRef, CallError, Limits, MemoryTransport, MethodInfo, Node, NodeId, SystemError, distributed_actor,
+    ActorRef, CallError, Limits, Node, NodeId, SystemError, distributed_actor, system::MethodInfo,
+    transport::MemoryTransport,
 };
 use support::{Worker, system, until_in_time};
 use tokio::{sync::Semaphore, task::JoinSet};

@@ -11,7 +11,8 @@ use std::{
 use actor_testkit::{Baseline, Heap, Invariants, RawPeer};
 use actor_transport::protocol::{CallId, Frame, HelloConfig};
 use distributed_actor::{
-    ActorRef, Limits, MethodInfo, Node, NodeId, Streaming, SystemError, TcpTransport, distributed_actor,
+    ActorRef, Limits, Node, NodeId, Streaming, SystemError, distributed_actor, system::MethodInfo,
+    transport::TcpTransport,
 };
 use tokio::{
     net::{TcpSocket, TcpStream},

@@ -5,7 +5,9 @@ use std::{thread::JoinHandle, time::Duration};
 use actor_testkit::{__private::Patience, Heap, RawPeer};
 use actor_transport::protocol::{Frame, HelloConfig, Request};
 use distributed_actor::{
-    ActorId, Codec, EncodeBuffer, Limits, LinkSignal, MethodInfo, Node, NodeId, Postcard, TcpTransport,
+    ActorId, Limits, Node, NodeId,
+    system::{Codec, EncodeBuffer, LinkSignal, MethodInfo, Postcard},
+    transport::TcpTransport,
 };
 use tokio::runtime::Builder;
 

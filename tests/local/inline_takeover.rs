@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use distributed_actor::{ActorRef, CallError, Never, Node, Outcome, SystemError, distributed_actor};
+use distributed_actor::{ActorRef, CallError, Node, Outcome, SystemError, distributed_actor, error::Never};
 use futures::{FutureExt, future::join_all, poll};
 use tokio::{
     runtime::{Builder, Handle},

@@ -9,8 +9,8 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, CallError, Context, DeadLetter, Delegated, MethodInfo, Node, Outcome, Overflow, SpawnOptions, Streaming,
-    SystemError, distributed_actor,
+    ActorRef, CallError, Context, DeadLetter, Delegated, Node, Outcome, Overflow, SpawnOptions, Streaming, SystemError,
+    distributed_actor, system::MethodInfo,
 };
 use futures::{StreamExt, poll};
 use tokio::sync::oneshot;

@@ -6,8 +6,8 @@
 use std::{collections::HashMap, fmt::Debug};
 
 use distributed_actor::{
-    ActorRef, ActorSystem, CallError, Callable, Context, DistributedActor, MethodInfo, Node, RequirementOf,
-    distributed_actor,
+    ActorRef, CallError, Context, Node, distributed_actor,
+    system::{ActorSystem, Callable, DistributedActor, MethodInfo, RequirementOf},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -416,7 +416,7 @@ where
     S: ActorSystem,
     S::Requirement: ElectorCodec<S>,
 {
-    let [a, b] = [(); 2].map(|()| distributed_actor::spawn(system, Elector { peers: Vec::new(), best: 0 }));
+    let [a, b] = [(); 2].map(|()| distributed_actor::system::spawn(system, Elector { peers: Vec::new(), best: 0 }));
     let met: Result<ActorRef<Elector<S>>, CallError<String, S::Error>> = a.meet(vec![b.clone()]).await;
     assert!(met.is_ok_and(|met| met == b));
     assert!(a.elect(3).await.is_ok_and(|elected| elected));

@@ -311,7 +311,7 @@ async fn a_redirect_loop_between_full_mailboxes_fails_as_overloaded() {
 async fn a_function_decides_for_each_message() {
     let asked = Arc::new(Mutex::new(Vec::new()));
     let seen = asked.clone();
-    let decide = Overflow::Decide(Arc::new(move |method: Option<&'static distributed_actor::MethodInfo>| {
+    let decide = Overflow::Decide(Arc::new(move |method: Option<&'static distributed_actor::system::MethodInfo>| {
         let method = method.map_or("none", |method| method.method());
         seen.lock().unwrap().push(method);
         match method {

@@ -10,7 +10,9 @@ use std::{
 };
 
 use actor_testkit::Network;
-use distributed_actor::{ActorId, ActorRef, DecodeContext, Node, SystemError, Terminated, WeakRef, distributed_actor};
+use distributed_actor::{
+    ActorId, ActorRef, Node, SystemError, Terminated, WeakRef, distributed_actor, system::DecodeContext,
+};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Neither `Sync` nor anything that could be compared, printed or sent.

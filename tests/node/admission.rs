@@ -12,7 +12,8 @@ use actor_testkit::{CapturedLog, alone_in_virtual_time, in_own_process};
 use actor_transport::stream_connection;
 use async_trait::async_trait;
 use distributed_actor::{
-    Address, Connection, Limits, Listener, Node, NodeBuilder, SystemError, Transport, TransportError,
+    Address, Limits, Node, NodeBuilder, SystemError,
+    transport::{Connection, Listener, Transport, TransportError},
 };
 use tokio::{
     io::{DuplexStream, duplex, split},

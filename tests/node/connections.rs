@@ -13,7 +13,10 @@ use std::{
 use actor_testkit::{Network, RawPeer};
 use actor_transport::protocol::{Frame, Handshake, HelloConfig, Progress, Reject};
 use bytes::{Bytes, BytesMut};
-use distributed_actor::{ActorId, ActorRef, Limits, Node, NodeId, Outcome, SystemError, TcpTransport, Transport};
+use distributed_actor::{
+    ActorId, ActorRef, Limits, Node, NodeId, Outcome, SystemError,
+    transport::{TcpTransport, Transport},
+};
 use futures::future::join_all;
 use support::{REFUSAL_TIME_MAX, Worker, now, outcome, pair, place, sessions, system, until_in_time, worker};
 use tokio::{

@@ -3,7 +3,7 @@
 #![allow(clippy::expect_used, reason = "helpers of tests")]
 
 use actor_testkit::SystemUnderTest;
-use distributed_actor::{MemoryTransport, Node, SystemError};
+use distributed_actor::{Node, SystemError, transport::MemoryTransport};
 
 /// Nodes in a place of their own.
 #[derive(Default)]

@@ -12,8 +12,10 @@ use actor_testkit::{
     protocol::{CallId, Frame, HelloConfig},
 };
 use distributed_actor::{
-    ActorId, ActorRef, Context, Limits, MemoryTransport, Node, NodeBuilder, NodeId, Outcome, SpawnOptions, Streaming,
-    SystemError, Transport, distributed_actor, system::MethodInfo,
+    ActorId, ActorRef, Context, Limits, Node, NodeBuilder, NodeId, Outcome, SpawnOptions, Streaming, SystemError,
+    distributed_actor,
+    system::MethodInfo,
+    transport::{MemoryTransport, Transport},
 };
 use tokio::time::{sleep, timeout};
 

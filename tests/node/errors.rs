@@ -4,7 +4,9 @@
 
 use crate::support;
 
-use distributed_actor::{ActorId, ActorRef, CallError, ErrorPolicy, Node, Outcome, SystemError, distributed_actor};
+use distributed_actor::{
+    ActorId, ActorRef, CallError, Node, Outcome, SystemError, distributed_actor, error::ErrorPolicy,
+};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use support::{Refused, TRANSPORTS, Worker, pair, system, worker};
 

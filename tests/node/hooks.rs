@@ -13,7 +13,7 @@ use std::{
 };
 
 use actor_testkit::Network;
-use distributed_actor::{Limits, MethodInfo, Node, Outcome, SystemError};
+use distributed_actor::{Limits, Node, Outcome, SystemError, system::MethodInfo};
 use support::{Worker, system, until_in_time};
 
 /// Dead letters are also reported from destructors, and after a panic in the method.

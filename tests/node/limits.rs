@@ -14,7 +14,9 @@ use std::{
 
 use actor_testkit::Network;
 use bytes::Bytes;
-use distributed_actor::{ActorRef, CallError, Limits, Node, Outcome, SpawnSystem, SystemError, distributed_actor};
+use distributed_actor::{
+    ActorRef, CallError, Limits, Node, Outcome, SystemError, distributed_actor, system::SpawnSystem,
+};
 use futures::future::join_all;
 use support::{Worker, now, outcome, pair, pair_with, place, system, until, until_in_time, worker};
 use tokio::sync::Semaphore;

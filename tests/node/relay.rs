@@ -11,7 +11,7 @@ use std::{
 
 use bytes::Bytes;
 use distributed_actor::{
-    ActorId, ActorRef, MemoryTransport, Node, NodeId, Outcome, SystemError, Terminated, distributed_actor,
+    ActorId, ActorRef, Node, NodeId, Outcome, SystemError, Terminated, distributed_actor, transport::MemoryTransport,
 };
 use support::{TRANSPORTS, Worker, sessions, system, until};
 use tokio::{sync::Semaphore, time::timeout};
@@ -160,7 +160,7 @@ async fn a_relay_that_goes_away_ends_calls_with_a_network_error() {
 
 #[tokio::test]
 async fn a_relay_passes_on_only_what_its_hook_allows() {
-    let hook = |_: &distributed_actor::PeerIdentity, method: &distributed_actor::MethodInfo| {
+    let hook = |_: &distributed_actor::security::PeerIdentity, method: &distributed_actor::system::MethodInfo| {
         method.name() != "distributed_actor::Node::relay"
     };
     let hub = Node::builder().listen("mem://?").authorize(hook).start().await.unwrap();

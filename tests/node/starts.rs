@@ -7,7 +7,8 @@ use std::sync::{
 
 use actor_core::{BoxFuture, Callable, DistributedActor, Local, MethodInfo, Postcard, RemoteCall, Reply, WeakLocal};
 use distributed_actor::{
-    ActorId, ActorRef, ActorSystem, CallError, Context, Dispatcher, Node, SpawnOptions, SystemError, distributed_actor,
+    ActorId, ActorRef, CallError, Context, Dispatcher, Node, SpawnOptions, SystemError, distributed_actor,
+    system::ActorSystem,
 };
 use futures::FutureExt;
 

@@ -266,22 +266,3 @@ async fn a_long_partition_loses_the_node_and_healing_brings_it_back() -> Result<
     assert!(remote.add(1).await? >= 2);
     Ok(())
 }
-
-#[tokio::test]
-async fn names_of_earlier_versions_continue_to_work() -> Result<(), Box<dyn std::error::Error>> {
-    fn hears<A: distributed_actor::HearsOfEnds + distributed_actor::Callable>(_: &ActorRef<A>) {}
-    struct Guard;
-    #[distributed_actor]
-    impl Guard {
-        #[on_terminated]
-        fn ended(&mut self, _who: distributed_actor::ActorId, _how: distributed_actor::Terminated) {}
-    }
-
-    let node = Node::builder().start().await?;
-    let locality = distributed_actor::Locality::new();
-    let options = distributed_actor::SpawnOptions::new().locality(&locality).stopped_in_turn();
-    let guard = node.spawn_with(Guard, options);
-    hears(&guard);
-    assert_eq!(guard.when_local(move |_| locality.is_current()).await, Some(true));
-    Ok(())
-}

@@ -8,7 +8,10 @@ use std::{
 };
 
 use actor_testkit::Ledger;
-use distributed_actor::{ActorRef, Address, MemoryTransport, Node, NodeBuilder, TcpTransport, distributed_actor};
+use distributed_actor::{
+    ActorRef, Address, Node, NodeBuilder, distributed_actor,
+    transport::{MemoryTransport, TcpTransport},
+};
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 use transport_quic::QuicTransport;

@@ -8,7 +8,7 @@ include!("../../actor-testkit/tests/testkit/hub_system/program.rs");
 
 // The testkit plants bugs at these places of the program. Here they do nothing.
 
-fn plant_in_request(request: Request, _: &RemoteCall) -> Request {
+fn plant_in_request(request: Request, _: &RemoteCall, _: &Station, _: &MethodInfo) -> Request {
     request
 }
 

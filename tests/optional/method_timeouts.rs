@@ -5,8 +5,8 @@ use std::time::Duration;
 use actor_testkit::Network;
 use axum::{body::Body, http::Request};
 use distributed_actor::{
-    ActorRef, Context, Delegated, Gateway, MemoryStore, MethodInfo, Node, SpawnOptions, Streaming, SystemError,
-    distributed_actor, standalone,
+    ActorRef, Context, Delegated, Gateway, MemoryStore, Node, SpawnOptions, Streaming, SystemError, distributed_actor,
+    standalone, system::MethodInfo,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};

@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
-use distributed_actor::{ActorRef, Context, Node, NodeId, TlsTransport, distributed_actor, security::DevelopmentCa};
+use distributed_actor::{
+    ActorRef, Context, Node, NodeId, distributed_actor, security::DevelopmentCa, transport::TlsTransport,
+};
 
 /// Reports its caller.
 struct Doorman;

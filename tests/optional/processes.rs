@@ -7,8 +7,9 @@ use std::{
 };
 
 use distributed_actor::{
-    ActorRef, Node, Outcome, QuicTransport, SystemError,
+    ActorRef, Node, Outcome, SystemError,
     security::{DevelopmentCa, Identity, Tls, Trust},
+    transport::QuicTransport,
 };
 
 use crate::{

@@ -17,7 +17,8 @@ use std::{
 use actor_testkit::{Heap, RawPeer};
 use actor_transport::protocol::{CallId, Frame, HelloConfig, Request};
 use distributed_actor::{
-    ActorId, ActorRef, Limits, MethodInfo, Node, NodeBuilder, NodeId, TcpTransport, distributed_actor,
+    ActorId, ActorRef, Limits, Node, NodeBuilder, NodeId, distributed_actor, system::MethodInfo,
+    transport::TcpTransport,
 };
 use tokio::{
     runtime::{Builder, Runtime},

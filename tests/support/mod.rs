@@ -11,7 +11,9 @@ use std::{
 };
 
 use bytes::Bytes;
-use distributed_actor::{ActorRef, CallError, Context, Limits, Never, Node, Outcome, SystemError, distributed_actor};
+use distributed_actor::{
+    ActorRef, CallError, Context, Limits, Node, Outcome, SystemError, distributed_actor, error::Never,
+};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 

@@ -1,7 +1,7 @@
 //! Long values with names, between nodes.
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, Limits, Streaming, distributed_actor};
+use distributed_actor::{ActorRef, Limits, Node, Streaming, distributed_actor, transport::MemoryTransport};
 use serde::{Deserialize, Serialize};
 
 use crate::zoo::types;

@@ -11,10 +11,11 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    BoxFuture, MemoryStore, Node, NodeId, SystemError,
+    MemoryStore, Node, NodeId, SystemError,
     cluster::{Registry, Singleton},
     distributed_actor,
     entities::{Change, Claim, Claimed, EntityId, Epoch, Saved, StateStore, StoreError},
+    system::BoxFuture,
 };
 use tokio::time::{Instant, sleep};
 

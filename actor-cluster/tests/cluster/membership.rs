@@ -12,8 +12,10 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    Address, BoxFuture, MethodInfo, Node, PeerIdentity, SystemError,
+    Address, Node, SystemError,
     cluster::{ClusterEvent, ClusterView, Discovery, Gossip, MemberState, Times},
+    security::PeerIdentity,
+    system::{BoxFuture, MethodInfo},
 };
 use tokio::time::{Instant, sleep};
 

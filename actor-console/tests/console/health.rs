@@ -4,12 +4,13 @@ use std::{env, net::TcpListener, process::Stdio, time::Duration};
 
 use actor_console::Console;
 use distributed_actor::{
-    Address, BoxFuture, Gateway, Node, Overflow, SpawnOptions, SystemError,
+    Address, Gateway, Node, Overflow, SpawnOptions, SystemError,
     cluster::{Discovery, Registry},
     distributed_actor,
     entities::Entities,
     health::ProblemKind,
     security::DevelopmentCa,
+    system::BoxFuture,
     transport::TlsTransport,
 };
 use tokio::{process::Command, time::sleep};

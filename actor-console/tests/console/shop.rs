@@ -10,9 +10,10 @@ use std::{
 
 use actor_testkit::{CapturedLog, in_own_process};
 use distributed_actor::{
-    BoxFuture, Context, MemoryStore, Node, NodeBuilder, NodeId, distributed_actor,
+    Context, MemoryStore, Node, NodeBuilder, NodeId, distributed_actor,
     entities::{Change, Claim, Claimed, Entities, EntityId, Epoch, Saved, StateStore, StoreError},
     health::ProblemKind,
+    system::BoxFuture,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};

@@ -70,29 +70,17 @@ impl RemoteCall {
         header
     }
 
-    /// Returns what the callee's system has to know about this call, without the types of its method.
-    ///
-    /// This suits an encoding that has its own rules for versions, such as JSON. With [`Postcard`](crate::Postcard), use
-    /// [`header_with_types`](Self::header_with_types).
-    #[must_use]
-    pub fn header(&self) -> CallHeader {
-        self.header_with(None)
-    }
-
-    /// Returns the [header](Self::header), and adds the types of the caller's version of `method`.
+    /// Returns what the callee's system has to know about this call, with the types of the caller's version of `method`.
     ///
     /// If the callee's version differs, the call fails with [`SignatureMismatch`](SystemError::SignatureMismatch), and is not
-    /// executed. The receiving system needs no code for that. Its library has to be 0.1.6 or later.
+    /// executed. The receiving system needs no code for that.
     ///
     /// The names of the parameters must be equal, and so must the [schemas](crate::Codec::schema) of the parameters, the value and
     /// the error. With `Postcard`, those have the names and the order of all fields and variants.
     #[must_use]
+    #[doc(alias = "header")]
     pub fn header_with_types(&self, system: &impl ActorSystem, method: &MethodInfo) -> CallHeader {
         let types = self.types.map(|types| caller_types::describe(system, method, types));
-        self.header_with(types.as_deref())
-    }
-
-    fn header_with(&self, types: Option<&str>) -> CallHeader {
         // Each field is named, so that a new option cannot be forgotten here. Only a node has those from `is_json` on.
         let RareFields {
             credential,
@@ -108,7 +96,7 @@ impl RemoteCall {
         CallHeader {
             timeout: self.timeout,
             chain: self.parent.as_ref().map(CallScope::to_links).unwrap_or_default(),
-            options: forms::join_options(self.trace, types, credential.as_ref()),
+            options: forms::join_options(self.trace, types.as_deref(), credential.as_ref()),
         }
     }
 
@@ -199,7 +187,7 @@ impl IncomingCall {
 
 /// The timeout, the chain of calls, the metadata, the trace and the credential of a call, in a form that serde can encode.
 ///
-/// An actor system takes it from [`RemoteCall::header`] and sends it with the arguments. The receiving system converts
+/// An actor system takes it from [`RemoteCall::header_with_types`] and sends it with the arguments. The receiving system converts
 /// it to the [`IncomingCall`] that it passes to [`execute_distributed_target`](crate::execute_distributed_target).
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallHeader {

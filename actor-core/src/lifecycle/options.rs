@@ -156,26 +156,12 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
         self
     }
 
-    /// The old name of [`dispatcher`](Self::dispatcher).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn locality(self, dispatcher: &Dispatcher) -> Self {
-        self.dispatcher(dispatcher)
-    }
-
     /// Makes system shutdown skip this actor, because its supervisor stops it in its turn. Only has an effect
     /// on a [`RestartableActor`](crate::RestartableActor).
     #[must_use]
     pub fn supervised(mut self) -> Self {
         self.is_supervised = true;
         self
-    }
-
-    /// The old name of [`supervised`](Self::supervised).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn stopped_in_turn(self) -> Self {
-        self.supervised()
     }
 
     /// Closes the actor to other nodes: they cannot call, stop, link or watch it, even with a reference.

@@ -92,7 +92,6 @@ impl Drop for Ending {
 /// | links in both directions | [`remote_link`](Self::remote_link) | `link` and `depend_on` log a warning. The remote actor does not learn of them. |
 /// | references that keep their actors | [`reference_encoded`](Self::reference_encoded), [`hold`](Self::hold) | An actor ends with its last local reference. Remote calls then fail with `UnknownActor`. Streams are refused. |
 /// | slowing senders | wait for [`AnyLocal::room`] | One-way messages from other nodes fill a mailbox without limit. |
-/// | comparing types | send [`RemoteCall::header_with_types`] | Another version of a method may misread its arguments or its result. |
 /// | credentials | check [`CallHeader::credential`](crate::CallHeader::credential) | Each call is admitted. |
 /// | dead letters | [`dead_letter`](Self::dead_letter) | One-way messages that fail are not reported. |
 /// | own limits and values | [`settings`](Self::settings) | The default [`Settings`] apply, and `ctx.get` finds nothing. |
@@ -106,7 +105,7 @@ impl Drop for Ending {
 ///
 /// - The two actors call each other with the method `distributed_actor::StreamEnd::receive`, so each node has to reach the other.
 ///   These calls have no credential. A system that demands one has to admit them by that name.
-/// - The runtime knows no type that each encoding accepts. So the items travel in the [header](RemoteCall::header) of those calls,
+/// - The runtime knows no type that each encoding accepts. So the items travel in the [header](RemoteCall::header_with_types) of those calls,
 ///   in [`Postcard`](crate::Postcard)'s encoding with names. Send the header unchanged. It takes at most 44 KiB, and carries
 ///   at most 32 KiB of items for each round trip.
 /// - For the same reason, each of these calls ends with a failure, usually [`BadReply`](SystemError::BadReply). Leave this method

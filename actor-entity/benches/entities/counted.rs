@@ -4,10 +4,11 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use distributed_actor::{
-    BoxFuture, NodeId,
+    NodeId,
     entities::{
         Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, Saved, StateStore, StoreError,
     },
+    system::BoxFuture,
 };
 
 pub(crate) struct Counted<S> {

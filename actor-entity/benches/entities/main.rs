@@ -275,8 +275,9 @@ async fn call_all<F: Future<Output = u64>>(node: &Node, mut keys: Range<usize>, 
 /// Measurements that need a process of their own, which has no freed memory to use again. They read Linux's `/proc`.
 mod alone {
     use distributed_actor::{
-        BoxFuture, NodeId,
+        NodeId,
         entities::{Change, Claim, Claimed, EntityId, Epoch, Saved, StoreError},
+        system::BoxFuture,
     };
 
     use super::*;

@@ -6,8 +6,9 @@ use std::{
 };
 
 use distributed_actor::{
-    ActorRef, BoxFuture, CallError, MemoryStore, Node, NodeId, SystemError, distributed_actor,
+    ActorRef, CallError, MemoryStore, Node, NodeId, SystemError, distributed_actor,
     entities::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Saved, StateStore, StoreError},
+    system::BoxFuture,
 };
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};

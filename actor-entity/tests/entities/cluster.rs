@@ -4,8 +4,9 @@ use std::{collections::BTreeSet, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, BoxFuture, Context, MemoryStore, Node, NodeId, distributed_actor,
+    ActorRef, Context, MemoryStore, Node, NodeId, distributed_actor,
     entities::{Change, Claim, Claimed, Entities, EntityId, Epoch, Saved, StateStore, StoreError},
+    system::BoxFuture,
 };
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};

@@ -4,8 +4,9 @@
 
 use actor_testkit::in_own_process;
 use distributed_actor::{
-    BoxFuture, Node, NodeId,
+    Node, NodeId,
     entities::{Change, Claim, Claimed, EntityId, Epoch, Saved, StateStore, StoreError},
+    system::BoxFuture,
 };
 use futures::future::join_all;
 

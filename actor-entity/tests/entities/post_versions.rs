@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_entity::{AnyHost, Host, Placement};
-use distributed_actor::{BoxFuture, Node, NodeId, entities::EntityId};
+use distributed_actor::{Node, NodeId, entities::EntityId, system::BoxFuture};
 use tokio::time::sleep;
 
 use crate::{

@@ -3,8 +3,9 @@
 use std::sync::{Arc, Mutex};
 
 use distributed_actor::{
-    BoxFuture, Bytes, MemoryStore, NodeId,
+    Bytes, MemoryStore, NodeId,
     entities::{Change, Claim, Claimed, Edit, EntityId, EntryPage, EntryStore, Epoch, Saved, StateStore, StoreError},
+    system::BoxFuture,
 };
 use futures::FutureExt;
 

@@ -43,7 +43,7 @@ mod file {
     macro_rules! delegate {
         ($($name:ident($($argument:ident: $ty:ty),*) -> $result:ty;)*) => {
             impl StateStore for Temporary {
-                $(fn $name(&self, $($argument: $ty),*) -> distributed_actor::BoxFuture<'_, Result<$result, distributed_actor::entities::StoreError>> {
+                $(fn $name(&self, $($argument: $ty),*) -> distributed_actor::system::BoxFuture<'_, Result<$result, distributed_actor::entities::StoreError>> {
                     self.store.$name($($argument),*)
                 })*
 
@@ -53,7 +53,7 @@ mod file {
                     now: u64,
                     after: Option<(u64, EntityId)>,
                     limit: usize,
-                ) -> distributed_actor::BoxFuture<'a, Result<DuePage, distributed_actor::entities::StoreError>> {
+                ) -> distributed_actor::system::BoxFuture<'a, Result<DuePage, distributed_actor::entities::StoreError>> {
                     self.store.due_of_kind(kind, now, after, limit)
                 }
 

@@ -7,10 +7,11 @@ use std::{
 };
 
 use distributed_actor::{
-    BoxFuture, Bytes, MemoryStore, NodeId,
+    Bytes, MemoryStore, NodeId,
     entities::{
         Change, Claim, Claimed, Edit, EntityId, EntryPage, EntryStore, Epoch, Record, Saved, StateStore, StoreError,
     },
+    system::BoxFuture,
 };
 use tokio::time::sleep;
 

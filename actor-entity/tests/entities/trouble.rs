@@ -9,8 +9,9 @@ use std::{
 };
 
 use distributed_actor::{
-    BoxFuture, CallError, MemoryStore, Node, NodeId, Outcome, SystemError, distributed_actor,
+    CallError, MemoryStore, Node, NodeId, Outcome, SystemError, distributed_actor,
     entities::{Change, Claim, Claimed, Entities, EntityId, Epoch, Saved, StateStore, StoreError},
+    system::BoxFuture,
 };
 use serde::{Deserialize, Serialize};
 

@@ -137,13 +137,6 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
         self
     }
 
-    /// The old name of [`dispatcher`](Self::dispatcher).
-    #[doc(hidden)]
-    #[must_use]
-    pub fn locality(self, dispatcher: &Dispatcher) -> Self {
-        self.dispatcher(dispatcher)
-    }
-
     /// Limits how long each member may take to stop. The default is 5 s: see [`Shutdown::Within`].
     #[must_use]
     pub fn shutdown(mut self, shutdown: impl Into<Shutdown>) -> Self {

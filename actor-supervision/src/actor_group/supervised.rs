@@ -47,13 +47,4 @@ impl<S: SupervisionSystem> Tree<S> {
     pub fn actor_group(&self, name: &str) -> Result<ActorGroup<S>, ChildError> {
         self.shared.handle(name)
     }
-
-    /// The old name of [`actor_group`](Self::actor_group).
-    ///
-    /// # Errors
-    /// As [`actor_group`](Self::actor_group).
-    #[doc(hidden)]
-    pub fn cooperation(&self, name: &str) -> Result<ActorGroup<S>, ChildError> {
-        self.actor_group(name)
-    }
 }

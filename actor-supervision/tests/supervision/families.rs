@@ -10,8 +10,9 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, BoxFuture, Context, Node, distributed_actor,
+    ActorRef, Context, Node, distributed_actor,
     supervision::{Child, Strategy, Supervisor, Tree},
+    system::BoxFuture,
 };
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},

@@ -8,8 +8,9 @@ use std::{
 
 use actor_testkit::{Network, Panics};
 use distributed_actor::{
-    ActorRef, Context, ExitReason, Node, Spawn, distributed_actor,
+    ActorRef, Context, ExitReason, Node, distributed_actor,
     supervision::{Child, Supervisor, SupervisorBuilder, Tree},
+    system::Spawn,
 };
 use tokio::time::sleep;
 

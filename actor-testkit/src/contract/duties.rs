@@ -107,7 +107,7 @@ const DUTIES: &[(&str, &str)] = &[
         "a_one_way_call_arrives a_one_way_call_does_not_wait_for_the_method a_panic_in_a_one_way_call_ends_only_its_actor",
     ),
     (
-        "`ActorSystem::remote_call` must send `call.header()` with the arguments. The receiving node must pass \
+        "`ActorSystem::remote_call` must send `call.header_with_types(..)` with the arguments. The receiving node must pass \
          `IncomingCall::from(header)` to `execute_distributed_target`. The header has the timeout, the trace, and the \
          chain of calls by which deadlocks are found.",
         "the_trace_travels_with_a_call the_chain_of_calls_travels_with_a_call a_cycle_of_calls_is_answered
@@ -155,7 +155,7 @@ const DUTIES: &[(&str, &str)] = &[
          a_call_is_relayed_over_three_systems",
     ),
     (
-        "`ActorSystem::remote_call` must send `call.header()`, and wait without blocking its thread. The runtime then \
+        "`ActorSystem::remote_call` must send `call.header_with_types(..)`, and wait without blocking its thread. The runtime then \
          ends the call at its deadline. A system that ends it by itself must return `call.deadline_passed(..)`, and one \
          that sets `ENFORCES_DEADLINES` has to.",
         "a_remote_call_ends_at_its_deadline a_call_that_waits_for_its_turn_ends_at_its_deadline
@@ -205,7 +205,7 @@ const DUTIES: &[(&str, &str)] = &[
     ),
     (
         "A stream travels as calls between two hidden actors. `ActorSystem::reference_encoded` and `hold` must keep its \
-         source alive, and release it when the `Hold` is dropped. `remote_call` must send the whole `call.header()`, which \
+         source alive, and release it when the `Hold` is dropped. `remote_call` must send the whole `call.header_with_types(..)`, which \
          has the items. Each of the two systems must be able to call the other.",
         "a_stream_goes_there_and_back an_empty_stream_ends
          an_item_does_not_wait_for_the_next_one the_error_of_a_source_follows_its_items

@@ -89,12 +89,6 @@ fn what_an_error_says_of_an_actor_or_address_is_the_reason_it_was_given() {
 }
 
 #[test]
-fn connection_lost_is_an_alias_of_the_network_error() {
-    let lost: ConnectionLost = NetworkError::new(NodeId::from_bits(1), "reset");
-    assert_eq!(lost.node(), NodeId::from_bits(1));
-}
-
-#[test]
 fn a_system_error_stays_small() {
     assert!(std::mem::size_of::<SystemError>() <= 56, "{}", std::mem::size_of::<SystemError>());
 }

@@ -1,7 +1,10 @@
 //! The serialization requirement.
 
 use bytes::Bytes;
-use distributed_actor::{Codec, CodecError, DecodeContext, EncodeBuffer};
+use distributed_actor::{
+    error::CodecError,
+    system::{Codec, DecodeContext, EncodeBuffer},
+};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 

@@ -1,6 +1,6 @@
 //! An actor that is written once, for every actor system.
 
-use distributed_actor::{ActorRef, ActorSystem, Context, distributed_actor};
+use distributed_actor::{ActorRef, Context, distributed_actor, system::ActorSystem};
 
 /// One of several that choose a leader among them: the one of the highest rank that answers.
 pub struct Elector<S: ActorSystem> {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use distributed_actor::{Outcome, SystemError, SystemFailure};
+use distributed_actor::{Outcome, SystemError, error::SystemFailure};
 use serde::{Deserialize, Serialize};
 
 /// A failure of the system. It travels as JSON, like everything here.

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use distributed_actor::{ActorSystem, AnyLocal, DecodeContext, system::Hold};
+use distributed_actor::system::{ActorSystem, AnyLocal, DecodeContext, Hold};
 
 use crate::{
     JsonSystem, SampleId,

@@ -1,8 +1,9 @@
 //! How arguments are written and read, and where results go.
 
 use distributed_actor::{
-    ActorSystem, Codec, CodecError, DeadLetter, DecodeContext, InvocationDecoder, InvocationEncoder, Outcome,
-    ResultHandler, SystemError,
+    DeadLetter, Outcome, SystemError,
+    error::CodecError,
+    system::{ActorSystem, Codec, DecodeContext, InvocationDecoder, InvocationEncoder, ResultHandler},
 };
 use serde_json::value::RawValue;
 

@@ -5,7 +5,7 @@
 //! worker 1 on node-b was introduced to worker 2 on node-a
 //! ```
 
-use distributed_actor::{ActorRef, distributed_actor, spawn};
+use distributed_actor::{ActorRef, distributed_actor, system::spawn};
 use json_system::{JsonSystem, Wire};
 
 struct Greeter;

@@ -1,6 +1,9 @@
 //! What a node does with what it is sent.
 
-use distributed_actor::{AnyLocal, DecodeContext, IncomingCall, Terminated, execute_distributed_target};
+use distributed_actor::{
+    IncomingCall, Terminated,
+    system::{AnyLocal, DecodeContext, execute_distributed_target},
+};
 
 use crate::{
     JsonDecoder, JsonReply, JsonSystem, SampleId,

@@ -9,8 +9,12 @@ use std::{
 };
 
 use distributed_actor::{
-    ActorSystem, AnyLocal, BoxFuture, CallError, Callable, CodecError, DeadLetter, DecodeContext, DistributedActor,
-    Local, MethodInfo, RemoteCall, Reply, SystemError, Terminated, WeakAnyLocal, WeakLocal, system::Hold,
+    CallError, DeadLetter, SystemError, Terminated,
+    error::CodecError,
+    system::{
+        ActorSystem, AnyLocal, BoxFuture, Callable, DecodeContext, DistributedActor, Hold, Local, MethodInfo,
+        RemoteCall, Reply, WeakAnyLocal, WeakLocal,
+    },
 };
 
 use crate::{
@@ -153,7 +157,7 @@ impl ActorSystem for JsonSystem {
         invocation: JsonEncoder,
         call: RemoteCall,
     ) -> Result<R::Value, CallError<R::Error, SampleError>> {
-        let question = question(method, invocation, &call).map_err(CallError::System)?;
+        let question = question(self, method, invocation, &call).map_err(CallError::System)?;
         let answer = self.ask(target, question).await.map_err(CallError::System)?;
         let context = DecodeContext::new(self.clone());
         let read = match answer {
@@ -178,7 +182,7 @@ impl ActorSystem for JsonSystem {
         invocation: JsonEncoder,
         call: RemoteCall,
     ) -> Result<(), SampleError> {
-        self.send(None, target, question(method, invocation, &call)?)
+        self.send(None, target, question(self, method, invocation, &call)?)
     }
 
     fn remote_stop(&self, target: &SampleId) {
@@ -210,14 +214,19 @@ impl ActorSystem for JsonSystem {
     }
 }
 
-fn question(method: &'static MethodInfo, invocation: JsonEncoder, call: &RemoteCall) -> Result<Question, SampleError> {
+fn question(
+    system: &JsonSystem,
+    method: &'static MethodInfo,
+    invocation: JsonEncoder,
+    call: &RemoteCall,
+) -> Result<Question, SampleError> {
     if let Some(error) = invocation.failed {
         return Err(SystemError::Unencodable { method: method.name().into(), why: error.to_string().into() }.into());
     }
     Ok(Question::Call(Invocation {
         method: method.name().into(),
         arguments: invocation.arguments,
-        header: call.header(),
+        header: call.header_with_types(system, method),
     }))
 }
 

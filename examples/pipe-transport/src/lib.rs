@@ -16,7 +16,10 @@ use std::{
 };
 
 use async_trait::async_trait;
-use distributed_actor::{Address, Connection, Listener, Transport, TransportError, stream_connection};
+use distributed_actor::{
+    Address,
+    transport::{Connection, Listener, Transport, TransportError, stream_connection},
+};
 use tokio::{
     net::unix::pipe,
     process::Command,

@@ -14,8 +14,8 @@ use std::{
 
 use actor_transport::protocol::{Handshake, HelloConfig, Reject};
 use distributed_actor::{
-    ActorId, ActorRef, Codec, EncodeBuffer, Exit, ExitReason, Limits, LinkSignal, Node, NodeId, Postcard, SystemError,
-    Terminated, distributed_actor,
+    ActorId, ActorRef, Exit, ExitReason, Limits, Node, NodeId, SystemError, Terminated, distributed_actor,
+    system::{Codec, EncodeBuffer, LinkSignal, Postcard},
 };
 use peer::{Peer, hello, refusal, rest};
 use serde::{Deserialize, Serialize};

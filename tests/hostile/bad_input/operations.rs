@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use distributed_actor::{
-    Codec, EncodeBuffer, NodeId, Postcard, SystemError,
+    NodeId, SystemError,
     snapshot::{NodeSnapshot, SnapshotRequest},
+    system::{Codec, EncodeBuffer, Postcard},
 };
 
 use super::{Scene, peer::Peer};

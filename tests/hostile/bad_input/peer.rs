@@ -11,7 +11,10 @@ use actor_transport::protocol::{
     Session,
 };
 use bytes::{Bytes, BytesMut};
-use distributed_actor::{EncodeBuffer, Limits, MethodInfo, NodeId, SystemError};
+use distributed_actor::{
+    Limits, NodeId, SystemError,
+    system::{EncodeBuffer, MethodInfo},
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,

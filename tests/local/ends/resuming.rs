@@ -7,7 +7,8 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorId, ActorRef, Context, DistributedActor, Exit, ExitReason, Node, SpawnOptions, Terminated, distributed_actor,
+    ActorId, ActorRef, Context, Exit, ExitReason, Node, SpawnOptions, Terminated, distributed_actor,
+    system::DistributedActor,
 };
 use futures::{StreamExt, stream};
 use tokio::{sync::oneshot, task::yield_now, time::sleep};

@@ -4,7 +4,7 @@ use std::{error::Error, fmt::Display, future::ready, io, time::Duration};
 
 use distributed_actor::{ActorRef, CallError, Context, Dial, Node, SystemError, distributed_actor, transport::Accept};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt, DuplexStream, copy, duplex, split},
+    io::{DuplexStream, duplex},
     time::{Instant, sleep},
 };
 

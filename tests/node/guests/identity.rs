@@ -8,7 +8,9 @@ use std::{
 use actor_core::{Codec, Postcard};
 use actor_transport::protocol::{Event, Handshake, HelloConfig, Progress, Reply, Session};
 use bytes::BytesMut;
-use distributed_actor::{ActorId, ActorRef, EncodeBuffer, Group, Limits, Node, NodeId, SystemError, Terminated};
+use distributed_actor::{
+    ActorId, ActorRef, Group, Limits, Node, NodeId, SystemError, Terminated, system::EncodeBuffer,
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, DuplexStream},
     time::sleep,

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, Node, Orphan, Terminated};
+use distributed_actor::{ActorRef, Node, Terminated, system::Orphan};
 
 use super::{support::until_in_time, worker::PingWorker};
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_testkit::{Network, at_every_poll, poll_then_drop};
-use distributed_actor::{ActorId, ActorRef, CallError, Limits, Node, NodeId, Outcome, Spawn, SystemError};
+use distributed_actor::{ActorId, ActorRef, CallError, Limits, Node, NodeId, Outcome, SystemError, system::Spawn};
 
 use super::{
     support::{system, until_in_time},
@@ -60,7 +60,11 @@ async fn a_start_fails_with_the_constructors_own_error_or_says_what_went_wrong()
 
 /// A constructor as another version of the program has it, made by hand: what the other side lacks.
 mod elsewhere {
-    use distributed_actor::{__macro::MethodParts, As, Constructor, Context, MethodInfo, Node, distributed_actor};
+    use distributed_actor::{
+        __macro::MethodParts,
+        Context, Node, distributed_actor,
+        system::{As, Constructor, MethodInfo},
+    };
 
     use super::PingWorker;
 
@@ -92,7 +96,7 @@ mod elsewhere {
             pub(super) enum $marker {}
             impl Constructor<PingWorker> for $marker {
                 type Args = (u64,);
-                type Error = distributed_actor::Never;
+                type Error = distributed_actor::error::Never;
                 type Answer = As<distributed_actor::ActorId, false>;
                 const INFO: &'static MethodInfo = &$info;
                 fn construct<'a>(

@@ -1,7 +1,10 @@
 use std::{sync::atomic::Ordering, time::Duration};
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, Node, Spawn, SpawnSystem, distributed_actor};
+use distributed_actor::{
+    ActorRef, Node, distributed_actor,
+    system::{Spawn, SpawnSystem},
+};
 
 use super::{
     support::until,
@@ -109,7 +112,7 @@ async fn the_own_node_will_do_as_well() {
 async fn generic_code_starts_actors_by_the_trait_alone() {
     async fn twice<S: SpawnSystem, A, E>(system: &S, node: S::Node, spawn: Spawn<A, E>) -> Vec<S::Node>
     where
-        A: distributed_actor::DistributedActor<System = S>,
+        A: distributed_actor::system::DistributedActor<System = S>,
         E: Send + std::fmt::Debug + 'static,
     {
         let mut nodes = Vec::new();

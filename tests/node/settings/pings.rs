@@ -6,7 +6,7 @@ use actor_testkit::{
     Network, RawPeer,
     protocol::{Frame, HelloConfig},
 };
-use distributed_actor::{Limits, MemoryTransport, Node, NodeId};
+use distributed_actor::{Limits, Node, NodeId, transport::MemoryTransport};
 use futures::FutureExt;
 use tokio::time::{Instant, sleep, timeout_at};
 

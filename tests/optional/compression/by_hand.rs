@@ -6,10 +6,10 @@ use actor_testkit::{
     protocol::{CallId, ChunkOf, Frame, HelloConfig, Request, feature},
 };
 use distributed_actor::{
-    ActorId, ActorRef, Bytes, Limits, MemoryTransport, Node, NodeBuilder, NodeId, Streaming, SystemError,
-    distributed_actor,
+    ActorId, ActorRef, Bytes, Limits, Node, NodeBuilder, NodeId, Streaming, SystemError, distributed_actor,
     intercept::{Ended, Intercepted, Rejection},
     system::Postcard,
+    transport::MemoryTransport,
 };
 use tokio::time::{Duration, sleep};
 

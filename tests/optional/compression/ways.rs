@@ -9,10 +9,11 @@ use actor_testkit::Network;
 use actor_transport::protocol::feature;
 use axum::{body::Body, http::Request};
 use distributed_actor::{
-    ActorRef, Bytes, Context, Gateway, MemoryStore, Node, NodeBuilder, QuicTransport, Streaming, distributed_actor,
+    ActorRef, Bytes, Context, Gateway, MemoryStore, Node, NodeBuilder, Streaming, distributed_actor,
     entities::Entities,
     intercept::{Ended, Intercepted, Rejection},
     security::DevelopmentCa,
+    transport::QuicTransport,
 };
 use futures::TryStreamExt as _;
 use serde::{Deserialize, Serialize};

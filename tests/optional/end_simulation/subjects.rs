@@ -14,7 +14,7 @@ use super::{
 
 /// What a run does with an actor of any shape.
 pub(super) trait Subject:
-    distributed_actor::DistributedActor<System = Node> + Default + Serialize + DeserializeOwned
+    distributed_actor::system::DistributedActor<System = Node> + Default + Serialize + DeserializeOwned
 {
     /// Creates an actor that does not ask its node for the books, and keeps the reference of a sibling.
     fn with(books: &Arc<Books>, sibling: Option<ActorRef<Other>>) -> Self;

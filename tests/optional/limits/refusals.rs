@@ -6,7 +6,9 @@ use actor_testkit::{
     Network, RawPeer,
     protocol::{Frame, HelloConfig},
 };
-use distributed_actor::{ActorRef, Context, Dial, Limits, MemoryTransport, Node, NodeId, Streaming, distributed_actor};
+use distributed_actor::{
+    ActorRef, Context, Dial, Limits, Node, NodeId, Streaming, distributed_actor, transport::MemoryTransport,
+};
 use futures::future::join_all;
 use tokio::{io::DuplexStream, time::sleep};
 

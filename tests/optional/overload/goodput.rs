@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_testkit::{Network, seeds};
 use axum::{body::Body, http::Request};
-use distributed_actor::{ActorRef, BoxFuture, Gateway, MemoryStore, Node, Outcome, gateway::GatewayService};
+use distributed_actor::{ActorRef, Gateway, MemoryStore, Node, Outcome, gateway::GatewayService, system::BoxFuture};
 use tower::ServiceExt as _;
 
 use super::{

@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use actor_testkit::{Network, RawPeer, seeds};
 use actor_transport::protocol::{CallId, Frame, HelloConfig};
 use distributed_actor::{
-    ActorRef, Bytes, CallError, Limits, MemoryTransport, MethodInfo, Node, NodeId, SpawnOptions, SystemError,
-    distributed_actor,
+    ActorRef, Bytes, CallError, Limits, Node, NodeId, SpawnOptions, SystemError, distributed_actor, system::MethodInfo,
+    transport::MemoryTransport,
 };
 use futures::future::join_all;
 use tokio::{

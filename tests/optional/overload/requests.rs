@@ -9,8 +9,9 @@ use actor_testkit::{Network, RawPeer, seeds};
 use actor_transport::protocol::{Frame, HelloConfig};
 use actor_wire::OnDrop;
 use distributed_actor::{
-    ActorId, ActorRef, Limits, MemoryTransport, Node, NodeBuilder, NodeId, Outcome, distributed_actor,
+    ActorId, ActorRef, Limits, Node, NodeBuilder, NodeId, Outcome, distributed_actor,
     intercept::{Ended, Intercepted, Interceptor, Rejection},
+    transport::MemoryTransport,
 };
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};

@@ -55,7 +55,8 @@ impl Lender {
     ) -> Result<oneshot::Receiver<Response>, SystemError> {
         let (reply, response) = oneshot::channel();
         let decoder = Decoder(encoder.0.into_bytes(), self.context());
-        execute_distributed_target(&self.actor(id)?, method.name(), decoder, Handler(reply), call.header().into());
+        let header = call.header_with_types(self, method);
+        execute_distributed_target(&self.actor(id)?, method.name(), decoder, Handler(reply), header.into());
         Ok(response)
     }
 }

@@ -1,6 +1,6 @@
 //! Both sides name the likely cause if they speak different protocols.
 
-use distributed_actor::{Node, NodeBuilder, TcpTransport};
+use distributed_actor::{Node, NodeBuilder, transport::TcpTransport};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tracing::Level;
 use transport_security::DevelopmentCa;

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering::SeqCst;
 
-use distributed_actor::{ActorRef, Node, Streaming, SystemError, TcpTransport};
+use distributed_actor::{ActorRef, Node, Streaming, SystemError, transport::TcpTransport};
 use transport_quic::QuicTransport;
 use transport_security::DevelopmentCa;
 use transport_tls::TlsTransport;

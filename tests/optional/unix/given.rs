@@ -12,7 +12,10 @@ use std::{
     process::Stdio,
 };
 
-use distributed_actor::{ActorRef, Context, Node, NodeBuilder, UnixTransport, distributed_actor, stream_connection};
+use distributed_actor::{
+    ActorRef, Context, Node, NodeBuilder, distributed_actor,
+    transport::{UnixTransport, stream_connection},
+};
 use tempfile::TempDir;
 use tokio::{net::UnixStream, process::Command};
 

@@ -2,25 +2,20 @@
 
 use std::{
     collections::HashMap,
+    future::ready,
     net::SocketAddr,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
-use distributed_actor::{
-    ActorRef, Context, Dial, Login, Node, Pages, SystemError, distributed_actor, transport::message_connection,
-};
-use futures_util::{SinkExt, StreamExt, TryStreamExt};
+use axum::{Router, extract::Request, http::StatusCode, middleware};
+use distributed_actor::{ActorRef, Context, Login, Node, Pages, SystemError, distributed_actor};
 use tokio::{
     sync::{RwLock, watch},
     time::{sleep, timeout},
 };
-use tokio_tungstenite::tungstenite::{Error, Message};
 
-use super::pages::{open, serve};
+use super::pages::{serve, serve_app};
 
 struct Cookie(String);
 struct Desk;
@@ -164,47 +159,22 @@ async fn a_url_never_uses_the_login_of_another_one() {
 }
 
 #[tokio::test]
-#[allow(deprecated, reason = "`admit` refuses with a status, as a proxy does")]
 async fn a_subscriber_without_a_user_comes_back_by_itself_after_a_refusal() {
     let server = page().await;
     server.register("desk", &server.spawn(Desk)).unwrap();
     let (dials, mut seen) = watch::channel(0);
-    let pages = Pages::new(&server).admit(move |_| {
+    // Refuses with a status, as a proxy does.
+    let refusing = middleware::map_request(move |request: Request| {
         dials.send_modify(|count| *count += 1);
-        (!(2..=3).contains(&*dials.borrow())).then_some(())
+        ready(if (2..=3).contains(&*dials.borrow()) { Err(StatusCode::FORBIDDEN) } else { Ok(request) })
     });
+    let address = serve_app(Router::new().nest_service("/actors", Pages::new(&server)).layer(refusing)).await;
     let client = page().await;
-    let desk: ActorRef<Desk> = client.service(format!("ws://{}/actors", serve(pages).await), "desk").unwrap();
+    let desk: ActorRef<Desk> = client.service(format!("ws://{address}/actors"), "desk").unwrap();
     let screen = client.spawn(Desk);
     desk.subscribe(screen.clone()).await.unwrap();
     assert!(server.dismiss(client.id()));
     timeout(Duration::from_secs(30), seen.wait_for(|count| *count == 4)).await.unwrap().unwrap();
-}
-
-#[tokio::test]
-#[allow(deprecated, reason = "`admit` has to keep working")]
-async fn a_page_that_admit_refuses_learns_of_it_at_once() {
-    let server = page().await;
-    let asked = Arc::new(AtomicUsize::new(0));
-    let counter = asked.clone();
-    let pages = Pages::new(&server).origin("https://shop.example").admit(move |_| {
-        counter.fetch_add(1, Ordering::Relaxed);
-        None::<()>
-    });
-    let address = serve(pages).await;
-    let client = page().await;
-    let program = client.service(format!("ws://{address}/actors"), "desk").unwrap();
-    assert!(login_at(&program).await.unwrap_err().contains("403"));
-
-    // A browser sends its origin, and would hide that status.
-    let browser = Dial::with(move || async move {
-        let (sink, stream) = open(address, &[("origin", "https://shop.example")]).await?.split();
-        let stream = stream.map_ok(Message::into_data).map_err(std::io::Error::other);
-        let sink = sink.with(async |bytes| Ok::<_, Error>(Message::Binary(bytes)));
-        Ok::<_, Error>(message_connection(stream, sink, "the site"))
-    });
-    assert!(login_at(&client.service(browser, "desk").unwrap()).await.unwrap_err().contains("has found no user"));
-    assert_eq!(asked.load(Ordering::Relaxed), 2);
 }
 
 #[tokio::test]

@@ -25,9 +25,12 @@ impl Desk {
 }
 
 pub(super) async fn serve(pages: Pages) -> SocketAddr {
+    serve_app(Router::new().nest_service("/actors", pages)).await
+}
+
+pub(super) async fn serve_app(app: Router) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let app = Router::new().nest_service("/actors", pages);
     tokio::spawn(axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).into_future());
     address
 }
@@ -70,15 +73,16 @@ async fn pages_of_other_origins_are_refused() {
 }
 
 #[tokio::test]
-#[allow(deprecated, reason = "`admit` has to keep working")]
 async fn a_cookie_becomes_the_user_of_a_guest_that_knows_no_secret() {
     let server = Node::builder().shared_secret([7; 32]).cluster_name("shop").start().await.unwrap();
     let desk = server.spawn(Desk);
     let hidden = server.spawn(Desk);
     server.register("desk", &desk).unwrap();
-    let pages = Pages::new(&server).admit(|request| Some(User(request.headers().get(COOKIE)?.to_str().ok()?.into())));
+    let pages = Pages::new(&server).login(async |request| {
+        let name = request.headers().get(COOKIE)?.to_str().ok()?;
+        Some(Login::new(name).with(User(name.into())))
+    });
     let address = serve(pages).await;
-    assert!(matches!(open(address, &[]).await, Err(Error::Http(refusal)) if refusal.status() == 403));
 
     let dial = Dial::with(move || async move {
         let (sink, stream) = open(address, &[("cookie", "anna")]).await?.split();

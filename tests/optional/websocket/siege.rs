@@ -1,7 +1,7 @@
 //! An attack over WebSocket, which another client must not notice.
 
 use actor_transport::protocol::{Handshake, HelloConfig};
-use distributed_actor::{Limits, Node, WebSocketTransport};
+use distributed_actor::{Limits, Node, transport::WebSocketTransport};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,

@@ -11,16 +11,13 @@ use std::{
 
 use actor_transport::{
     __private::{LoginAnswer, Proven},
-    Accept, Node,
+    Node,
 };
 use actor_wire::{LogLimit, OneLine};
 use axum::{
     body::Body,
     extract::{ConnectInfo, Request},
-    http::{
-        Method, StatusCode,
-        header::{HOST, ORIGIN},
-    },
+    http::{Method, StatusCode, header::HOST},
     response::{IntoResponse, Response},
 };
 use futures_util::future::BoxFuture;
@@ -39,14 +36,11 @@ use crate::{
     transport::CARRIES,
 };
 
-/// Returns `None` to refuse a request, and otherwise what attaches its user to the connection.
-type Admit = dyn Fn(&Request) -> Option<Attach> + Send + Sync;
-type Attach = Box<dyn FnOnce(Accept) -> Accept + Send>;
 type FindLogin = dyn Fn(Request<()>) -> BoxFuture<'static, LoginAnswer> + Send + Sync;
 
 /// A service for axum that accepts the WebSockets of nodes in web pages, as [guests](actor_transport::NodeBuilder::guests).
 ///
-/// Pages need neither the node's shared secret nor the name of its cluster. They have the limits of [`Accept::as_guest`].
+/// Pages need neither the node's shared secret nor the name of its cluster. They have the limits of [`Accept::as_guest`](actor_transport::Accept::as_guest).
 ///
 /// The calls of a page without a [login](Self::login) fail with `Unauthorized`. A page of another [origin](Self::origin) gets the status
 /// 403, which browsers hide, so this service logs the reason. Needs the feature `pages`.
@@ -74,7 +68,6 @@ type FindLogin = dyn Fn(Request<()>) -> BoxFuture<'static, LoginAnswer> + Send +
 pub struct Pages {
     node: Node,
     origins: Origins,
-    admit: Option<Arc<Admit>>,
     login: Option<Arc<FindLogin>>,
     /// Limits how often refusals are logged.
     lines: Arc<LogLimit>,
@@ -84,7 +77,7 @@ impl Pages {
     /// Serves pages on this node, which need not listen.
     #[must_use]
     pub fn new(node: &Node) -> Self {
-        Self { node: node.clone(), origins: Origins::default(), admit: None, login: None, lines: Arc::default() }
+        Self { node: node.clone(), origins: Origins::default(), login: None, lines: Arc::default() }
     }
 
     /// Accepts pages of this origin, such as `https://shop.example`. Can be called several times.
@@ -166,23 +159,6 @@ impl Pages {
         self
     }
 
-    /// Sets a hook that turns the request of a page into a value for its methods, and refuses a page without one.
-    ///
-    /// The hook returns an `Option` or a `Result`, and must not block. **Any `Ok` admits the page, even `Ok(None)`.** The node does
-    /// not learn who the user is: a page keeps its references if it comes back as another one, and all pages share their keys.
-    #[deprecated(since = "0.1.5", note = "use `Pages::login`: this hook admits `Ok(None)`, and names no user")]
-    #[must_use]
-    pub fn admit<U: IntoIterator<Item: Send + Sync + 'static>>(
-        mut self,
-        user_of: impl Fn(&Request) -> U + Send + Sync + 'static,
-    ) -> Self {
-        self.admit = Some(Arc::new(move |request| {
-            let user = user_of(request).into_iter().next()?;
-            Some(Box::new(|accept| accept.with(user)))
-        }));
-        self
-    }
-
     /// Answers a handshake, and serves its socket in the background.
     fn serve(&self, mut request: Request, remote: &str) -> Result<Response, (StatusCode, String)> {
         let response = answer(&request);
@@ -193,12 +169,13 @@ impl Pages {
         };
         let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
         let host = host.or_else(|| Some(request.uri().authority()?.as_str())).unwrap_or_default();
-        let has_hook = self.admit.is_some() || self.login.is_some();
-        let origins = self.origins.or_own(host, has_hook);
+        let origins = self.origins.or_own(host, self.login.is_some());
         if let Some(origin) = origins.refused(request.headers()) {
             return Err((StatusCode::FORBIDDEN, format!("the origin `{origin}` is not allowed (see `Pages::origin`)")));
         }
-        let attach = self.attachment(request)?;
+        let login = self.login.clone();
+        // The hook may run again, and only a request without its body can be cloned.
+        let request = request.map(drop);
         let node = self.node.clone();
         let remote = remote.to_owned();
         tokio::spawn(async move {
@@ -209,30 +186,15 @@ impl Pages {
                 config().read_buffer_size(4096).write_buffer_size(0).max_message_size(length).max_frame_size(length);
             let stream: Box<dyn Stream> = Box::new(TokioIo::new(stream));
             let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
-            let accept = node.accept(CARRIES.established(remote, split(socket), Proven::default())).as_page();
+            let mut accept = node.accept(CARRIES.established(remote, split(socket), Proven::default())).as_page();
+            // A browser hides the status of a refused WebSocket. So the socket opens, and the login is part of the nodes' handshake.
+            if let Some(find) = login {
+                accept = accept.login(Arc::new(move || find(request.clone())));
+            }
             // The node reports a refusal itself.
-            let _ = attach(accept).await;
+            let _ = accept.await;
         });
         Ok(response)
-    }
-
-    /// Returns what gives the connection of a request its user, or has the node refuse it.
-    ///
-    /// A browser hides the status of a refused WebSocket. So the socket opens, and the refusal is part of the nodes' handshake.
-    fn attachment(&self, request: Request) -> Result<Attach, (StatusCode, String)> {
-        let admitted: Attach = match self.admit.as_ref().map(|admit| admit(&request)) {
-            None => Box::new(|accept| accept),
-            Some(Some(attach)) => attach,
-            // A browser sends an origin, and gets a login that always fails. Other programs can read the status.
-            Some(None) if request.headers().contains_key(ORIGIN) => {
-                return Ok(Box::new(|accept| accept.login(Arc::new(|| Box::pin(ready(LoginAnswer::Refused))))));
-            }
-            Some(None) => return Err((StatusCode::FORBIDDEN, "the hook of `Pages::admit` has found no user".into())),
-        };
-        let Some(find) = self.login.clone() else { return Ok(admitted) };
-        // The hook may run again, and only a request without its body can be cloned.
-        let request = request.map(drop);
-        Ok(Box::new(move |accept| admitted(accept).login(Arc::new(move || find(request.clone())))))
     }
 }
 

@@ -27,7 +27,7 @@ mod on_stations {
 }
 
 mod on_nodes {
-    use distributed_actor::{MemoryTransport, Node as System};
+    use distributed_actor::{Node as System, transport::MemoryTransport};
 
     async fn pair() -> (System, System) {
         let memory = MemoryTransport::default();
@@ -58,10 +58,12 @@ thread_local!(static BUG: Cell<Bug> = const { Cell::new(Bug::None) });
 
 thread_local!(static LAST_HEADER: Cell<Option<CallHeader>> = const { Cell::new(None) });
 
-fn plant_in_request(request: Request, call: &RemoteCall) -> Request {
+fn plant_in_request(request: Request, call: &RemoteCall, station: &Station, method: &MethodInfo) -> Request {
     LAST_HEADER.set(Some(request.header.clone()));
     match BUG.get() {
-        Bug::SendsOnlyTheTimeout => Request { header: RemoteCall::new(call.timeout).header(), ..request },
+        Bug::SendsOnlyTheTimeout => {
+            Request { header: RemoteCall::new(call.timeout).header_with_types(station, method), ..request }
+        }
         _ => request,
     }
 }
@@ -114,9 +116,9 @@ fn each_failure_of_the_contract_states_the_duty() {
         )*};
     }
     explains! {
-        SendsOnlyTheTimeout, calling::the_trace_travels_with_a_call, "must send `call.header()`";
-        SendsOnlyTheTimeout, calling::the_chain_of_calls_travels_with_a_call, "must send `call.header()`";
-        SendsOnlyTheTimeout, failing::a_cycle_of_calls_is_answered, "must send `call.header()`";
+        SendsOnlyTheTimeout, calling::the_trace_travels_with_a_call, "must send `call.header_with_types(..)`";
+        SendsOnlyTheTimeout, calling::the_chain_of_calls_travels_with_a_call, "must send `call.header_with_types(..)`";
+        SendsOnlyTheTimeout, failing::a_cycle_of_calls_is_answered, "must send `call.header_with_types(..)`";
         NeverCancels, deadlines::a_dropped_remote_call_is_cancelled, "must cancel the `CancelToken`";
         EncodesUnguarded, failing::a_result_that_panics_when_it_is_written_is_answered, "`encode_result`";
         HoldsForEachReference, lifecycle::a_resolved_reference_keeps_nothing_alive, "`ActorSystem::hold`";
@@ -160,8 +162,10 @@ fn a_header_survives_its_encoding() {
     call.trace = distributed_actor::TraceParent::new(7, 8, 1);
     let scope = distributed_actor::system::CallScope::of_post("post".into(), 9, None).unwrap();
     call.parent = Some(scope.and_metadata("tenant", "a").unwrap());
-    let mut bytes = encode_result::<Postcard, _>("", &call.header()).unwrap();
-    let header: CallHeader = Postcard::decode(&mut bytes, &DecodeContext::new(Station::join(&Arc::default()))).unwrap();
+    let station = Station::join(&Arc::default());
+    let method = <Greeter as distributed_actor::system::DistributedActor>::METHODS[0].info();
+    let mut bytes = encode_result::<Postcard, _>("", &call.header_with_types(&station, method)).unwrap();
+    let header: CallHeader = Postcard::decode(&mut bytes, &DecodeContext::new(station)).unwrap();
     let incoming = IncomingCall::from(header);
     assert_eq!((incoming.timeout, incoming.trace), (SECOND, call.trace));
     let parent = incoming.parent.unwrap();

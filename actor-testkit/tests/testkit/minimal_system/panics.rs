@@ -4,8 +4,8 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use actor_core::{OnceId, OnceReply};
 use distributed_actor::{
-    ActorId, ActorRef, Bytes, CallError, Delegated, IncomingCall, NodeId, Outcome, SystemError, SystemFailure,
-    distributed_actor,
+    ActorId, ActorRef, Bytes, CallError, Delegated, IncomingCall, NodeId, Outcome, SystemError, distributed_actor,
+    error::SystemFailure,
     system::{
         ActorSystem, Callable, Codec, DecodeContext, DistributedActor, InvocationEncoder, Local, MethodInfo, Postcard,
         RemoteCall, Reply, Settings, WeakLocal, execute_distributed_target, spawn,

@@ -63,7 +63,7 @@ impl Station {
     /// Passes a call to the station of its actor. A real system would write the request to a connection.
     fn send(&self, actor: ActorId, method: &MethodInfo, encoder: Encoder, call: &RemoteCall) -> Pending {
         let arguments = encoder.0.into_bytes();
-        let request = Request { actor, method: method.name().into(), header: call.header(), arguments };
+        let request = Request { actor, method: method.name().into(), header: call.header_with_types(self, method), arguments };
         let (reply, response) = oneshot::channel();
         let callee = Self { id: actor.node(), hub: self.hub.clone() };
         Pending { response, cancel: callee.receive(request, reply) }

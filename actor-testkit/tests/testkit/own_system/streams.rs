@@ -427,7 +427,7 @@ impl OnNode {
 #[tokio::test(start_paused = true)]
 async fn a_stream_passes_between_nodes_and_stations() {
     let scene = Scene::new().await;
-    let memory = distributed_actor::MemoryTransport::default();
+    let memory = distributed_actor::transport::MemoryTransport::default();
     let server = Node::builder().transport(memory.clone()).listen("mem://server").start().await.unwrap();
     server.register("bridge", &server.spawn(OnNode(scene.remote.clone()))).unwrap();
     let client = Node::builder().transport(memory).start().await.unwrap();

@@ -11,8 +11,8 @@ use std::{
 };
 
 use distributed_actor::{
-    Bytes, CallError, Outcome, SystemError, SystemFailure,
-    error::CodecError,
+    Bytes, CallError, Outcome, SystemError,
+    error::{CodecError, SystemFailure},
     system::{
         ActorSystem, AnyLocal, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer, Hold,
         InvocationDecoder, InvocationEncoder, Local, MethodInfo, RemoteCall, Reply, ResultHandler, WeakAnyLocal,
@@ -131,12 +131,12 @@ impl Board {
 }
 
 impl Line {
-    fn carry_header(&self, mut call: RemoteCall) -> CallHeader {
+    fn carry_header(&self, mut call: RemoteCall, system: &impl ActorSystem, method: &MethodInfo) -> CallHeader {
         call.timeout = self.timeout.unwrap_or(call.timeout);
         if self.link_length_max == 0 {
             call.parent = None;
         }
-        let mut header = serde_json::to_value(call.header()).unwrap();
+        let mut header = serde_json::to_value(call.header_with_types(system, method)).unwrap();
         for link in header["chain"].as_array_mut().unwrap() {
             if let Value::String(text) = &mut link["actor"] {
                 text.truncate(self.link_length_max);
@@ -227,7 +227,7 @@ impl ActorSystem for Desk {
     ) -> Result<R::Value, CallError<R::Error, Fault>> {
         let line = &self.board.line;
         let arguments = encoder.0.into_bytes();
-        let header = line.carry_header(call);
+        let header = line.carry_header(call, self, method);
         let mut response = self.send(target, method, arguments.clone(), header.clone()).await;
         if response.is_err() && line.repeats_failed_calls {
             response = self.send(target, method, arguments, header).await;
@@ -248,7 +248,7 @@ impl ActorSystem for Desk {
         encoder: Encoder,
         call: RemoteCall,
     ) -> Result<(), Fault> {
-        self.send(target, method, encoder.0.into_bytes(), call.header()).await.map(drop)
+        self.send(target, method, encoder.0.into_bytes(), call.header_with_types(self, method)).await.map(drop)
     }
 
     fn reference_encoded(&self, id: &Extension) {

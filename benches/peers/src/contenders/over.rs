@@ -9,8 +9,9 @@ use std::{
 
 use bytes::Bytes;
 use distributed_actor::{
-    ActorRef, Limits, Node, NodeBuilder, QuicTransport, TlsTransport, WebSocketTransport,
+    ActorRef, Limits, Node, NodeBuilder,
     security::{DevelopmentCa, Identity, Tls, Trust},
+    transport::{QuicTransport, TlsTransport, WebSocketTransport},
 };
 
 use super::distributed_actor::Echo;

@@ -1,6 +1,10 @@
 //! One actor, written once, on two systems: JSON over channels, and the framework's own node.
 
-use distributed_actor::{ActorRef, ActorSystem, MemoryTransport, Node, spawn};
+use distributed_actor::{
+    ActorRef, Node,
+    system::{ActorSystem, spawn},
+    transport::MemoryTransport,
+};
 use json_system::{Elector, ElectorCodec, JsonSystem, Wire};
 
 /// Electors of these ranks, one on each system, agree on the highest.

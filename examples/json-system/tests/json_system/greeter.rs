@@ -1,7 +1,9 @@
 //! The article's actors, and what only this system does: names for nodes, texts on a wire, an end that others hear of.
 
 use distributed_actor::{
-    ActorRef, CallError, MethodInfo, Outcome, SystemError, SystemFailure, distributed_actor, spawn,
+    ActorRef, CallError, Outcome, SystemError, distributed_actor,
+    error::SystemFailure,
+    system::{MethodInfo, spawn},
 };
 use json_system::{JsonSystem, SampleError, Wire};
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,10 @@ use std::io;
 use actor_testkit::Network;
 use counter_api::{Counter, CounterCodec, add_two};
 use counter_server::{Meter, Tally};
-use distributed_actor::{ActorRef, CallError, Node, distributed_actor, spawn, system::ActorSystem};
+use distributed_actor::{
+    ActorRef, CallError, Node, distributed_actor,
+    system::{ActorSystem, spawn},
+};
 use json_system::{JsonSystem, Wire};
 
 /// Uses two counters of another node, of which it knows only the ids and the protocol.

@@ -1,6 +1,6 @@
 //! One actor for two systems: other ids, another codec, another way to reach it.
 
-use distributed_actor::{ActorRef, CallError, Node, SystemError, distributed_actor, spawn};
+use distributed_actor::{ActorRef, CallError, Node, SystemError, distributed_actor, system::spawn};
 use json_system::{JsonSystem, Wire};
 use serde::{Deserialize, Serialize};
 

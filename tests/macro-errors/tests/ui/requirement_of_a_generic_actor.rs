@@ -1,6 +1,6 @@
 #![allow(unused)]
 
-use distributed_actor::{ActorSystem, DistributedActor, Node, distributed_actor};
+use distributed_actor::{Node, distributed_actor, system::{ActorSystem, DistributedActor}};
 use serde::{Serialize, de::DeserializeOwned};
 
 #[derive(Clone)]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use distributed_actor::{ActorRef, Context, DistributedActor, Node, distributed_actor};
+use distributed_actor::{ActorRef, Context, Node, distributed_actor, system::DistributedActor};
 use futures::{FutureExt, future::BoxFuture};
 use tokio::time::sleep;
 

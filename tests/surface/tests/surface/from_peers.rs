@@ -12,7 +12,7 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, CallError, ExitReason, Limits, Never, Node, SpawnOptions, SystemError, distributed_actor,
+    ActorRef, CallError, ExitReason, Limits, Node, SpawnOptions, SystemError, distributed_actor, error::Never,
 };
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,8 @@
 #![allow(dead_code, clippy::unused_self, reason = "see above")]
 
 use distributed_actor::{
-    ActorRef, CallError, Context, Never, Node, TextError, distributed_actor,
+    ActorRef, CallError, Context, Node, TextError, distributed_actor,
+    error::Never,
     supervision::Supervisor,
     system::{DistributedActor, RestartableActor, SpawnSystem},
 };

@@ -3,7 +3,7 @@
 #[path = "../program.rs"]
 mod program;
 
-use distributed_actor::{ActorRef, CallError, Spawn, distributed_actor};
+use distributed_actor::{ActorRef, CallError, distributed_actor, system::Spawn};
 use serde::{Deserialize, Serialize};
 
 const VERSION: u8 = 1;
