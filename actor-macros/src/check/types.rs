@@ -3,7 +3,7 @@
 use syn::{
     GenericArgument, Lifetime, ParenthesizedGenericArguments, TraitBound, Type, TypeFnPtr, TypeImplTrait,
     TypeParamBound, TypeReference, parse_quote,
-    visit::Visit,
+    visit::{self, Visit},
     visit_mut::{self, VisitMut},
 };
 
@@ -13,6 +13,10 @@ use crate::{
     shape::{BorrowShape, Spelling, UsedAs, position},
     tokens::{has_arguments, is_named, last_segment, peeled, text},
 };
+
+/// The advice for a stream whose type is hidden or borrows. Any other stream gets it from rustc, in a note of `Codec`.
+const USE_STREAMING: &str = "write `Streaming<Item>` for a stream, \
+    and wrap one that owns its data with `Streaming::new` or `Streaming::from_results`";
 
 /// Checks the type of a parameter. `kind` is the attribute of its method.
 pub(crate) fn parameter(ty: &Type, kind: &str, errors: &mut Errors) {
@@ -62,6 +66,19 @@ impl Borrows<'_> {
 }
 
 impl<'ast> Visit<'ast> for Borrows<'_> {
+    fn visit_type(&mut self, ty: &'ast Type) {
+        if !is_stream(ty) {
+            visit::visit_type(self, ty);
+            return;
+        }
+        // The name of the type chooses only the advice, and not whether the type is refused.
+        let mut found = Errors::default();
+        visit::visit_type(&mut Borrows { errors: &mut found, ..*self }, ty);
+        if found.count() > 0 {
+            self.errors.at(ty, USE_STREAMING);
+        }
+    }
+
     fn visit_type_reference(&mut self, reference: &'ast TypeReference) {
         let mut owned = self.whole.clone();
         MakeOwned.visit_type_mut(&mut owned);
@@ -120,6 +137,19 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
     /// The types in function signatures are not sent, so they may be borrowed.
     fn visit_type_fn_ptr(&mut self, _: &'ast TypeFnPtr) {}
     fn visit_parenthesized_generic_arguments(&mut self, _: &'ast ParenthesizedGenericArguments) {}
+}
+
+/// Returns `true` for `impl Stream`, `dyn Stream` and their relatives in the crate `futures`.
+fn is_stream(ty: &Type) -> bool {
+    let bounds = match ty {
+        Type::ImplTrait(it) => &it.bounds,
+        Type::TraitObject(it) => &it.bounds,
+        _ => return is_named(ty, "BoxStream") || is_named(ty, "LocalBoxStream"),
+    };
+    bounds.iter().any(|bound| {
+        let TypeParamBound::Trait(bound) = bound else { return false };
+        bound.path.segments.last().is_some_and(|last| last.ident == "Stream" || last.ident == "TryStream")
+    })
 }
 
 /// Replaces each reference by an owned type, for the suggestion in a message.

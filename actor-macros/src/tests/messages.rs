@@ -127,6 +127,30 @@ fn each_kind_of_unnameable_type_has_its_own_error() {
 }
 
 #[test]
+fn a_stream_that_is_hidden_or_borrows_is_told_to_be_streaming() {
+    for stream in [
+        "impl Stream<Item = u8>",
+        "impl futures::TryStream<Ok = u8> + Send + '_",
+        "BoxStream<'_, u8>",
+        "Pin<Box<dyn Stream<Item = u8> + Send + '_>>",
+    ] {
+        for signature in [
+            format!("fn hello(&self) -> {stream}"),
+            format!("fn hello(&self) -> Result<{stream}, Status>"),
+            format!("fn hello(&self, items: {stream})"),
+        ] {
+            assert!(error_of(&signature).starts_with("write `Streaming<Item>`"), "{signature}");
+        }
+    }
+}
+
+#[test]
+fn an_owned_stream_is_left_to_rustc() {
+    assert!(errors_of("#[local] fn a(&self) -> BoxStream<'static, u8> {}").is_empty());
+    assert!(errors_of("#[distributed] fn a(&self) -> Box<dyn Stream> {}").is_empty());
+}
+
+#[test]
 fn receivers_are_references_to_the_actor() {
     for (receiver, said) in [
         ("", "a distributed method needs `&mut self` or `&self`"),

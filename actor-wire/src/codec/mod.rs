@@ -49,7 +49,8 @@ pub use self::{
     message = "`{T}` cannot be a parameter, result or error of a distributed method",
     label = "does not meet the serialization requirement `{Self}`",
     note = "to pass it within one process, as a channel or a socket needs, write `#[local]` on the method instead of `#[distributed]`",
-    note = "to send a type of your own with `Postcard`, derive `serde::Serialize` and `serde::Deserialize` on it, and on what it holds"
+    note = "to send a type of your own with `Postcard`, derive `serde::Serialize` and `serde::Deserialize` on it, and on what it holds",
+    note = "to send a stream, write `Streaming<Item>`, and wrap the stream with `Streaming::new` or `Streaming::from_results`"
 )]
 pub trait Codec<T> {
     #[doc(hidden)]

@@ -225,7 +225,7 @@ impl<T> Items<T> {
 }
 
 impl<T: Send + 'static> FromIterator<T> for Streaming<T> {
-    /// Creates a stream of items that are all there.
+    /// Collects all items at once, and creates a stream of them. For a lazy source, use [`Streaming::new`].
     fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
         let items: Vec<T> = items.into_iter().collect();
         Self::of(Items::Plain(Box::pin(ReadyItems(items.into_iter()))))
