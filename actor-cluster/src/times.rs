@@ -56,6 +56,7 @@ pub struct Times {
     pub reconnect_period: Duration,
     /// The longest pause between attempts to reach a contact that has not answered, while the node is alone. The first
     /// pause is 100 ms, and each further one is twice as long. The default is 500 ms, the range 50 ms to 60 s.
+    #[doc(alias("backoff", "seed"))]
     pub contact_pause_max: Duration,
     /// How long a member remembers that another one is dead. The default is 1 h, the range 1 min to 24 h.
     pub dead_remembered: Duration,

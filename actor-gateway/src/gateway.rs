@@ -204,6 +204,7 @@ impl Gateway {
     ///     })
     /// }
     /// ```
+    #[doc(alias("authentication", "authorization"))]
     #[must_use]
     pub fn admit(mut self, admit: impl AsyncFn(&mut Admission) -> Result<(), Denied> + Send + Sync + 'static) -> Self {
         self.settings.hook = Some(hook(admit));
@@ -287,6 +288,7 @@ impl Gateway {
     ///
     /// `*` stands for all sites. Any page that a user opens can then call what the user's machine reaches. The
     /// cookies of such a page are removed, so it cannot act as the user.
+    #[doc(alias = "cors")]
     #[must_use]
     pub fn allow_origin(mut self, origin: impl Into<String>) -> Self {
         self.settings.access.origins.push(origin.into().into());

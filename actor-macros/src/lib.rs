@@ -233,6 +233,7 @@ use proc_macro::TokenStream;
 /// Without a `shutdown`, the runtime may end before it has run.
 ///
 #[doc = include_str!("reentrant.md")]
+#[doc(alias("service", "interface"))]
 #[proc_macro_attribute]
 pub fn distributed_actor(options: TokenStream, item: TokenStream) -> TokenStream {
     expand::distributed_actor(options.into(), item.into()).into()

@@ -253,6 +253,7 @@ pub struct Limits {
     /// So the default covers an outage of 1.5 s, or of 3 s between Linux machines in a local network. An idle connection is pinged
     /// less often, so an outage of over half a second may end it. The next call then connects again. A connection is not idle if
     /// the program has made it, or if its node does not listen and its peer has references to that node's actors.
+    #[doc(alias("keepalive", "keep_alive", "keep_alive_timeout", "heartbeat"))]
     pub silence_max: Duration,
     /// Maximum time without progress of a message. Default: 30 s. Follows `silence_max`.
     ///
@@ -273,6 +274,7 @@ pub struct Limits {
     pub reconnect_time_max: Duration,
     /// Maximum time that a shutdown waits for accepted calls, messages and streams, and for peers to receive them.
     /// Default: 10 s.
+    #[doc(alias("graceful", "grace_period"))]
     pub drain_time_max: Duration,
     /// Number of protocol anomalies that are tolerated from a peer. One more ends the connection. Default: 100.
     pub anomalies_max: u32,

@@ -206,6 +206,7 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// A limit of the callee's node or of the actor's mailbox is reached. Not executed.
+    #[doc(alias = "load_shedding")]
     #[error("overloaded: {what}")]
     Overloaded {
         /// The limit that was reached.

@@ -79,6 +79,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// [`Cast`]. It fails with [`SystemError::Cancelled`] if this call [was polled](Self#after-the-first-poll).
     ///
     #[doc = include_str!("../examples/cast.md")]
+    #[doc(alias("backpressure", "tell"))]
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn cast(self) -> Cast<'a, M, A> {
         let Self { target, args, options, stage, .. } = self;
@@ -109,6 +110,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// [`unbounded_mailbox`](crate::SpawnOptions::unbounded_mailbox) refuses nothing.
     ///
     #[doc = include_str!("../examples/send.md")]
+    #[doc(alias("try_send", "fire_and_forget"))]
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn send(self) -> Result<(), FailureOf<A>> {
         let Self { target, args: Some(args), mut options, stage: CallStage::New, .. } = self else {

@@ -113,6 +113,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// - It is readable on a connection without encryption, and on the nodes that relay a connection.
     ///
     /// This is no method, so that it cannot hide one of the actor.
+    #[doc(alias("authentication", "token", "bearer"))]
     #[must_use]
     pub fn with_credential(this: &Self, credential: impl AsRef<str>) -> Self {
         let credential = Some(Credential::new(credential.as_ref()));

@@ -127,6 +127,7 @@ impl<A: DistributedActor> Context<A> {
     ///
     /// # Panics
     /// If this actor is not an entity.
+    #[doc(alias = "outbox")]
     pub fn post<M, B>(&self, call: Call<'_, M, B>) -> Posting<'_, A, DeclaredOf<M, B>>
     where
         A::System: EntitySystem,

@@ -24,6 +24,7 @@ use crate::{ActorRef, ActorSystem, BoxFuture, Callable, Header, call::target::Re
     message = "`{Self}` is not an interceptor",
     note = "implement `Interceptor`, or use an `async fn(call: Intercepted) -> Result<Ended, Rejection>`"
 )]
+#[doc(alias("middleware", "layer", "authentication"))]
 pub trait Interceptor: Send + Sync + 'static {
     /// Lets a call go on with [`run`](Intercepted::run) and returns how it has ended, or rejects it.
     fn around(&self, call: Intercepted) -> impl Future<Output = Result<Ended, Rejection>> + Send;

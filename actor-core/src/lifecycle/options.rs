@@ -51,6 +51,7 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
 
     /// Limits how many messages may wait for the actor, at least 1. For a reentrant actor, this also limits how many
     /// methods interleave, unless you set its [`concurrency`](Self::concurrency).
+    #[doc(alias("backpressure", "capacity"))]
     #[must_use]
     pub fn mailbox(mut self, length_max: u32) -> Self {
         self.mailbox_length_max = NonZeroU32::new(length_max.max(1));
@@ -91,6 +92,7 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
     /// If `calls_max` is 0.
     ///
     #[doc = include_str!("../examples/concurrency.md")]
+    #[doc(alias = "concurrency_limit")]
     #[must_use]
     #[track_caller]
     pub fn concurrency(mut self, calls_max: usize) -> Self {

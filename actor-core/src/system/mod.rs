@@ -377,6 +377,7 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// [`ActorRef::resolve`](crate::ActorRef::resolve) or [`WeakRef::upgrade`](crate::WeakRef::upgrade) must not, although this
     /// is called for it, too. [`DecodeContext::current`](crate::DecodeContext::current) tells them apart: it returns `Some` only
     /// while a message is decoded. Release the actor when the result is dropped, or when its holder's node is lost.
+    #[doc(alias("lease", "reference_counting"))]
     fn hold(&self, id: &Self::ActorId) -> Option<Hold> {
         None
     }

@@ -51,6 +51,7 @@ use crate::{
 /// In two cases, the node cannot tell where the field belongs, so it refuses the change. One call removes the element
 /// that has the field, and adds another one. Or a call moves the value to another place without changing it. If a call
 /// both moves and changes the value, that counts as removing it, and the field is dropped.
+#[doc(alias("virtual_actor", "grain"))]
 pub struct Entities<A> {
     pub(crate) settings: Settings,
     pub(super) migrations: Vec<(u32, Migration<A>)>,
@@ -106,6 +107,7 @@ impl<A> Entities<A> {
     }
 
     /// Unloads an entity that was not called for this time. The default is 2 minutes.
+    #[doc(alias = "passivation")]
     #[must_use]
     pub fn idle(mut self, time: Duration) -> Self {
         self.settings.idle = time.max(Duration::from_millis(1));
@@ -219,6 +221,7 @@ impl<A> Entities<A> {
     ///     .version(2)
     ///     .migrate(1, |old: Dollars| Account { cents: old.dollars * 100 });
     /// ```
+    #[doc(alias = "schema_evolution")]
     #[must_use]
     pub fn migrate<Old: DeserializeOwned + 'static>(
         mut self,

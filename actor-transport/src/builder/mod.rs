@@ -158,6 +158,7 @@ impl NodeBuilder {
     /// ```
     ///
     /// [`ActorId`]: actor_core::ActorId
+    #[doc(alias = "untrusted")]
     #[must_use]
     pub fn guests(mut self) -> Self {
         self.guest_listeners =
@@ -456,6 +457,7 @@ impl NodeBuilder {
     ///     _ => Err("log in first"),
     /// });
     /// ```
+    #[doc(alias("authorization", "authorize"))]
     #[must_use]
     pub fn admit<E: fmt::Display>(
         mut self,
@@ -491,6 +493,7 @@ impl NodeBuilder {
     ///     Ok(ended)
     /// });
     /// ```
+    #[doc(alias("middleware", "layer", "authentication"))]
     #[must_use]
     pub fn intercept(mut self, interceptor: impl actor_core::Interceptor) -> Self {
         self.node.interceptors.get_or_insert_default().push(interceptor);
@@ -552,6 +555,7 @@ impl NodeBuilder {
     /// Needs the feature `cluster`, or a [`membership`](Self::membership).
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/join.md"))]
+    #[doc(alias("seed", "seed_nodes"))]
     #[must_use]
     pub fn join<C>(mut self, contacts: C) -> Self
     where

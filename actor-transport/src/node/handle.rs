@@ -498,6 +498,7 @@ impl Node {
     /// cut it short.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/shutdown.md"))]
+    #[doc(alias("graceful", "graceful_shutdown", "drain", "serve_with_shutdown"))]
     pub async fn shutdown(&self) {
         self.inner.shutdown(self).await;
     }

@@ -64,6 +64,7 @@ type FindLogin = dyn Fn(Request<()>) -> BoxFuture<'static, LoginAnswer> + Send +
 ///     axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).await
 /// }
 /// ```
+#[doc(alias("browser", "wasm"))]
 #[derive(Clone)]
 pub struct Pages {
     node: Node,
@@ -86,6 +87,7 @@ impl Pages {
     /// they also need a [`login`](Self::login), because another site could have given its own name this server's address.
     ///
     /// Programs other than browsers can send any origin, or none. They are accepted as guests, too.
+    #[doc(alias = "cors")]
     #[must_use]
     pub fn origin(mut self, origin: impl AsRef<str>) -> Self {
         self.origins.allow(origin.as_ref());
@@ -115,6 +117,7 @@ impl Pages {
     ///     })
     /// }
     /// ```
+    #[doc(alias = "authentication")]
     #[must_use]
     pub fn login<F>(self, hook: impl FnOnce(Request<()>) -> F + Clone + Send + Sync + 'static) -> Self
     where

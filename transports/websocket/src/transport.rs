@@ -62,6 +62,7 @@ impl WebSocketTransport {
     /// let transport = WebSocketTransport::secure(tls).allow_tls_proxy();
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
+    #[doc(alias = "tls_termination")]
     #[cfg(feature = "tls")]
     #[must_use]
     pub fn allow_tls_proxy(mut self) -> Self {
@@ -79,6 +80,7 @@ impl WebSocketTransport {
     /// # use transport_websocket::WebSocketTransport;
     /// let transport = WebSocketTransport::new().allow_origin("https://example.org");
     /// ```
+    #[doc(alias = "cors")]
     #[must_use]
     pub fn allow_origin(mut self, origin: impl AsRef<str>) -> Self {
         self.origins.allow(origin.as_ref());

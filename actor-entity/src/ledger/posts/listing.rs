@@ -13,6 +13,7 @@ use super::{
 use crate::{EntityId, ledger::Ledger};
 
 /// A post that its sender still keeps.
+#[doc(alias = "outbox")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct OpenPost {

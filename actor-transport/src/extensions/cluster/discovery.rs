@@ -10,6 +10,7 @@ use crate::Address;
 ///
 /// The node asks repeatedly while it is alone, and now and then later. The result may change, be wrong, or contain this
 /// node itself.
+#[doc(alias("seed", "seed_nodes"))]
 pub trait Discovery: Send + Sync + 'static {
     /// Returns the addresses. Only the first 64 are used.
     ///

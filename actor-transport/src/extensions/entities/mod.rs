@@ -53,6 +53,7 @@ impl Node {
     /// node that does. Needs the feature `entities`.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/entity.md"))]
+    #[doc(alias("virtual_actor", "grain"))]
     #[must_use]
     pub fn entity<A: DistributedActor<System = Self>>(&self, key: impl AsRef<str>) -> ActorRef<A> {
         let key = key.as_ref();

@@ -104,6 +104,7 @@ impl Node {
     /// Those of [`service`](Self::service).
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/replicas.md"))]
+    #[doc(alias("load_balancing", "balance", "failover"))]
     pub fn replicas<A: Callable<System = Node> + ?Sized + 'static>(
         &self,
         servers: impl IntoServers,

@@ -125,6 +125,7 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 /// - If you have called through both at the same time, the references and streams of the former login keep it until you call an entity.
 ///
 #[cfg_attr(not(doctest), doc = include_str!("../../examples/dial.md"))]
+#[doc(alias("connector", "custom_io"))]
 #[derive(Clone)]
 pub struct Dial {
     /// Stands for the closure. It is random, so that no other closure on any node has it.

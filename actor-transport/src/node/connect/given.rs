@@ -75,6 +75,7 @@ impl Node {
     /// - [`SystemError::Unauthorized`] if they differ in their shared secrets or the names of their clusters.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/connect_over.md"))]
+    #[doc(alias("custom_io", "existing_connection", "connect_with_connector"))]
     pub fn connect_over(&self, connection: impl Into<Box<dyn Connection>>) -> ConnectOver {
         ConnectOver(LazyHandshake::new(self, connection.into()))
     }
@@ -90,6 +91,7 @@ impl Node {
     /// node's id, and then make another one. That counts as `Connect`, too.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/connect_over.md"))]
+    #[doc(alias("custom_io", "existing_connection", "serve_connection"))]
     pub fn accept(&self, connection: impl Into<Box<dyn Connection>>) -> Accept {
         Accept(LazyHandshake::new(self, connection.into()))
     }

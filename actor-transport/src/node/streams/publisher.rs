@@ -57,6 +57,7 @@ use super::streaming::Streaming;
 /// # Ok(())
 /// # }
 /// ```
+#[doc(alias = "pubsub")]
 pub struct Publisher<T> {
     subscribers: Mutex<Vec<Arc<Mutex<SubscriberQueue<T>>>>>,
     queue_length_max: usize,

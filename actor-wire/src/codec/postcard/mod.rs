@@ -123,6 +123,7 @@ use crate::assumptions::serde_json::JSON_VALUE;
 /// If you implement `Deserialize` for a struct by hand, give its visitor a `visit_map`. Without that, a parameter or
 /// result that contains the struct cannot change at all. If such a struct changes in a process's message, or in the
 /// stored result of an `exactly_once` call, the node does not notice the change.
+#[doc(alias("schema_evolution", "self_describing"))]
 pub enum Postcard {}
 
 impl Postcard {
