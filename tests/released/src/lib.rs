@@ -7,10 +7,14 @@
 #![allow(missing_docs, reason = "the names say what is checked")]
 
 pub mod cluster;
+#[cfg(feature = "0.1.7")]
+pub mod directory;
 #[cfg(feature = "0.1.4")]
 pub mod guests;
 #[cfg(feature = "0.1.4")]
 pub mod handover;
+#[cfg(feature = "0.1.7")]
+pub mod kinds;
 #[cfg(feature = "0.1.2")]
 pub mod ledgers;
 #[cfg(feature = "0.1.6")]

@@ -8,6 +8,8 @@ use released::rooms;
 #[cfg(feature = "0.1.3")]
 use released::services;
 use released::{cluster, placement, shop, store, stored, wire};
+#[cfg(feature = "0.1.7")]
+use released::{directory, kinds};
 #[cfg(feature = "0.1.4")]
 use released::{guests, handover};
 #[cfg(feature = "0.1.6")]
@@ -157,6 +159,34 @@ async fn main() -> Result<(), Box<dyn Error>> {
         }
         #[cfg(feature = "0.1.6")]
         ["visit-lobby", address] => lobby::visit(address).await,
+        #[cfg(feature = "0.1.7")]
+        ["write-directory", store] => {
+            let address = store.to_owned();
+            tokio::task::spawn_blocking(move || directory::write_ahead(&address)).await?;
+        }
+        #[cfg(feature = "0.1.7")]
+        ["write-kinds", store] => {
+            let address = store.to_owned();
+            tokio::task::spawn_blocking(move || kinds::write_ahead(&address)).await?;
+            let _node = kinds::write(store::open(store).await).await;
+            std::process::exit(0);
+        }
+        #[cfg(feature = "0.1.7")]
+        ["host-kinds", store, ref contacts @ ..] => {
+            let node = kinds::host(store::open(store).await, contacts).await;
+            serve_until_input_ends(&node, node.address().as_str()).await?;
+        }
+        #[cfg(feature = "0.1.7")]
+        ["visit-kinds", name, ref contacts @ ..] => {
+            let mut visitor = kinds::Visitor::start(name, contacts).await;
+            let mut lines = BufReader::new(stdin()).lines();
+            println!("{}", visitor.node().address());
+            while let Some(members) = lines.next_line().await? {
+                visitor.next_round(members.parse()?).await;
+                println!("goes on");
+            }
+            visitor.node().shutdown().await;
+        }
         ["placement"] => print!("{}", placement::table().await),
         _ => return Err(format!("unknown role {arguments:?}").into()),
     }

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use crate::{PATIENCE, store::Store, values::Varied};
 
 const KEYS: [&str; 4] = ["anna", "a/b c%2F'", "Zoë 名前", "0"];
-/// The entities of other modules that may be due in the same store.
-const OTHER_KINDS: [&str; 9] = ["Room", "Inbox", "Visit", "Payer", "Till", "Seat", "Wallet", "Courier", "Checkout"];
+/// The entities of other modules may be due in the same store.
+const KINDS: [&str; 3] = ["Shelf", "Account", "Clock"];
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct Shelf {
@@ -189,7 +189,7 @@ pub async fn read(store: Store, large: usize) {
     let far = far_future().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
     for (at, keys) in [(far - 1, &["soon"][..]), (far, &["soon", "later"])] {
         let mut due = store.due(at, 100).await.unwrap();
-        due.retain(|id| !OTHER_KINDS.contains(&id.kind()));
+        due.retain(|id| KINDS.contains(&id.kind()));
         assert_eq!(due.iter().map(|id| id.key()).collect::<Vec<_>>(), keys);
     }
 

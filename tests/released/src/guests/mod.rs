@@ -1,4 +1,4 @@
-//! What 0.1.4 has added between nodes: guests, `Dial`, cloned servers and pages.
+//! Guests, `Dial`, cloned servers and pages.
 //!
 //! A node that dials a WebSocket stands in for a page, which sends the same bytes.
 
@@ -12,7 +12,7 @@ use std::{
 
 use axum::Router;
 use distributed_actor::{
-    ActorId, ActorRef, Context, MemoryStore, Node, NodeBuilder, Pages, distributed_actor, entities::Entities,
+    ActorId, ActorRef, Context, Login, MemoryStore, Node, NodeBuilder, Pages, distributed_actor, entities::Entities,
 };
 use serde::{Deserialize, Serialize};
 use tokio::{net::TcpListener, sync::Barrier};
@@ -143,7 +143,10 @@ pub async fn serve() -> (Node, String) {
     let site = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addresses = format!("{} {} {}", node.address(), lines.local_addr().unwrap(), site.local_addr().unwrap());
     tokio::spawn(accept_lines(node.clone(), lines));
-    let pages = Pages::new(&node).admit(|request| Some(User(request.uri().path().strip_prefix("/user/")?.into())));
+    let pages = Pages::new(&node).login(async |request| {
+        let user = request.uri().path().strip_prefix("/user/")?;
+        Some(Login::new(user).with(User(user.into())))
+    });
     tokio::spawn(axum::serve(site, Router::new().nest_service("/actors", pages)).into_future());
     (node, addresses)
 }

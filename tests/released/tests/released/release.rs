@@ -71,6 +71,11 @@ impl Release {
         self.has_users() && self.0 != "0.1.5"
     }
 
+    /// Returns `true` if the program of this release has the modules `directory` and `kinds`.
+    pub(crate) fn has_kinds(self) -> bool {
+        self.has_market() && self.0 != "0.1.6"
+    }
+
     /// Returns this release and today's build, in both orders.
     pub(crate) fn pairs(self) -> [[Build; 2]; 2] {
         [[Build::Released(self), Build::Today], [Build::Today, Build::Released(self)]]

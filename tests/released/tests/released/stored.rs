@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, fs, io::Write as _, path::Path};
 
 use distributed_actor::FileStore;
-use released::{guests, ledgers, market, results, rooms, store, stored, users};
+use released::{directory, guests, kinds, ledgers, market, results, rooms, store, stored, users};
 use serde_json::{Value, json};
 use tokio::process::Command;
 
@@ -128,6 +128,10 @@ async fn write(release: Release, address: &str) {
     if release.has_market() {
         Build::Released(release).start(&["write-market", address]).finish().await;
     }
+    if release.has_kinds() {
+        Build::Released(release).start(&["write-directory", address]).finish().await;
+        Build::Released(release).start(&["write-kinds", address]).finish().await;
+    }
 }
 
 async fn read(release: Release, address: &str) {
@@ -149,7 +153,11 @@ async fn read(release: Release, address: &str) {
         users::stored::read(store.clone()).await;
     }
     if release.has_market() {
-        market::stored::read(store).await;
+        market::stored::read(store.clone()).await;
+    }
+    if release.has_kinds() {
+        directory::read(store.clone()).await;
+        kinds::read(store).await;
     }
 }
 
