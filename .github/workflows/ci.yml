@@ -84,7 +84,7 @@ jobs:
       - uses: ./.github/actions/setup
       - uses: taiki-e/install-action@cargo-hack
       - run: cargo hack check --locked --each-feature --package distributed-actor
-      - run: cargo clippy --locked --package released-api --no-default-features -- -D warnings
+      - run: cargo clippy --locked --package distributed-actor --no-default-features -- -D warnings
 
   dependencies:
     runs-on: ubuntu-latest

@@ -20,7 +20,7 @@ jobs:
           version=$(sed -nE 's/^version = "(.*)"$/\1/p' Cargo.toml | head -n 1)
           [[ $GITHUB_REF_NAME == "v$version" ]] || { echo "the tag is $GITHUB_REF_NAME, and the version $version"; exit 1; }
           ! grep -q '^repository = "https://example.com' Cargo.toml || { echo "set the repository in Cargo.toml"; exit 1; }
-      - run: cargo check --locked --package released-api
+      - run: cargo check --locked --package distributed-actor --all-features
       - run: .ci/run package
       - run: .ci/publish all
         env:

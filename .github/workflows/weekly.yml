@@ -62,7 +62,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the releases are built from the history
+          fetch-depth: 0 # the last release is built from the history
       - run: git config --global --add safe.directory "$PWD"
       - uses: ./.github/actions/setup
         with:

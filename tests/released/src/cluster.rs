@@ -9,9 +9,11 @@ use distributed_actor::{ActorRef, Node, distributed_actor};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, task::JoinHandle};
 
-use crate::{PATIENCE, store::Store, values::Varied};
+use crate::{PATIENCE, rooms, store::Store, values::Varied};
 
 const KEYS: usize = 16;
+/// The load also posts between this many pairs of rooms.
+const ROOMS: usize = 3;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct Tally {
@@ -37,9 +39,7 @@ impl Tally {
 
 pub async fn member(store: Store, contacts: &[&str]) -> Node {
     let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
-    #[cfg(feature = "0.1.1")]
-    let builder = builder.entities::<crate::rooms::Room>(store.clone());
-    builder.entities::<Tally>(store).start().await.unwrap()
+    builder.entities::<rooms::Room>(store.clone()).entities::<Tally>(store).start().await.unwrap()
 }
 
 /// A member that hosts nothing, and calls all entities without a pause.
@@ -55,26 +55,21 @@ struct Caller {
 }
 
 impl Load {
-    /// Also posts between this many pairs of rooms, which 0.1.0 does not have.
-    pub async fn start(name: &str, rooms: usize, contacts: &[&str]) -> Self {
+    pub async fn start(name: &str, contacts: &[&str]) -> Self {
         let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
         let node = builder.call_timeout(PATIENCE).start().await.unwrap();
         node.cluster().wait_until(|view| view.alive() > contacts.len(), PATIENCE).await.unwrap();
         let ends = Arc::new(AtomicBool::new(false));
         let start = |key: usize| {
             let (counted, count) = watch::channel(0);
-            let task = match key {
-                0..KEYS => tokio::spawn(call(node.entity(key.to_string()), name.to_owned(), counted, ends.clone())),
-                #[cfg(feature = "0.1.1")]
-                _ => {
-                    tokio::spawn(crate::rooms::load::post(node.clone(), format!("{name} {key}"), counted, ends.clone()))
-                }
-                #[cfg(not(feature = "0.1.1"))]
-                _ => panic!("this release has no rooms"),
+            let task = if key < KEYS {
+                tokio::spawn(call(node.entity(key.to_string()), name.to_owned(), counted, ends.clone()))
+            } else {
+                tokio::spawn(rooms::load::post(node.clone(), format!("{name} {key}"), counted, ends.clone()))
             };
             Caller { count, task }
         };
-        let callers = (0..KEYS + rooms).map(start).collect();
+        let callers = (0..KEYS + ROOMS).map(start).collect();
         Self { node, ends, callers }
     }
 

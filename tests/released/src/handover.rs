@@ -1,4 +1,4 @@
-//! Since 0.1.4, the messages to a service stay complete and in order while one server shuts down and another takes over.
+//! The messages to a service stay complete and in order while one server shuts down and another takes over.
 
 use std::{fs::File, io::Write, pin::pin, time::Duration};
 

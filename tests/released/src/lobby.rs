@@ -1,4 +1,4 @@
-//! What 0.1.6 has added to logins: a client's `log_out`, and the user of a connection in `ctx.present()`.
+//! A client's `log_out`, and the user of a connection in `ctx.present()`.
 
 use std::{sync::Arc, time::Duration};
 

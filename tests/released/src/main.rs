@@ -3,19 +3,10 @@
 use std::{env, error::Error};
 
 use distributed_actor::Node;
-#[cfg(feature = "0.1.1")]
-use released::rooms;
-#[cfg(feature = "0.1.3")]
-use released::services;
-use released::{cluster, placement, shop, store, stored, wire};
-#[cfg(feature = "0.1.7")]
-use released::{directory, kinds};
-#[cfg(feature = "0.1.4")]
-use released::{guests, handover};
-#[cfg(feature = "0.1.6")]
-use released::{lobby, market};
-#[cfg(feature = "0.1.5")]
-use released::{users, workshop};
+use released::{
+    cluster, directory, guests, handover, kinds, ledgers, lobby, market, placement, results, rooms, services, shop,
+    store, stored, users, wire, workshop,
+};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 #[tokio::main]
@@ -32,8 +23,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
             let node = cluster::member(store::open(store).await, contacts).await;
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
-        ["load", name, rooms, ref contacts @ ..] => {
-            let load = cluster::Load::start(name, rooms.parse()?, contacts).await;
+        ["load", name, ref contacts @ ..] => {
+            let load = cluster::Load::start(name, contacts).await;
             let mut lines = BufReader::new(stdin()).lines();
             println!("started");
             while let Some(members) = lines.next_line().await? {
@@ -51,44 +42,35 @@ async fn main() -> Result<(), Box<dyn Error>> {
             // As after a crash, the entities keep their owner.
             std::process::exit(0);
         }
-        ["open", store] => drop(store::open(store).await),
-        #[cfg(feature = "0.1.1")]
         ["write-rooms", store] => {
             let address = store.to_owned();
             tokio::task::spawn_blocking(move || rooms::stored::write_ahead(&address)).await?;
             let _nodes = rooms::stored::write(store::open(store).await).await;
             std::process::exit(0);
         }
-        #[cfg(feature = "0.1.2")]
         ["write-ledgers", store] => {
             let address = store.to_owned();
-            tokio::task::spawn_blocking(move || released::ledgers::write_ahead(&address)).await?;
-            let _node = released::ledgers::write(store::open(store).await).await;
+            tokio::task::spawn_blocking(move || ledgers::write_ahead(&address)).await?;
+            let _node = ledgers::write(store::open(store).await).await;
             std::process::exit(0);
         }
-        #[cfg(feature = "0.1.1")]
         ["host-rooms"] => {
             let node = rooms::remote::host().await;
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
-        #[cfg(feature = "0.1.1")]
         ["visit-rooms", address] => rooms::remote::visit(address).await,
-        #[cfg(feature = "0.1.1")]
         ["gateway-of-rooms", address] => {
             let (node, address) = rooms::remote::gateway(address).await;
             serve_until_input_ends(&node, &address.to_string()).await?;
         }
-        #[cfg(feature = "0.1.3")]
         ["write-results", store] => {
             let address = store.to_owned();
-            tokio::task::spawn_blocking(move || released::results::write_ahead(&address)).await?;
+            tokio::task::spawn_blocking(move || results::write_ahead(&address)).await?;
         }
-        #[cfg(feature = "0.1.3")]
         ["serve-services", address, name] => {
             let node = services::serve(address, name).await;
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
-        #[cfg(feature = "0.1.3")]
         ["visit-services", address] => {
             let visitor = services::visitor::Visitor::start(address).await;
             let mut names = BufReader::new(stdin()).lines();
@@ -97,86 +79,66 @@ async fn main() -> Result<(), Box<dyn Error>> {
                 println!("served");
             }
         }
-        #[cfg(feature = "0.1.3")]
         ["send-samples", address] => services::samples::send(address).await,
-        #[cfg(feature = "0.1.4")]
         ["write-guests", store] => {
             let address = store.to_owned();
             tokio::task::spawn_blocking(move || guests::stored::write_ahead(&address)).await?;
         }
-        #[cfg(feature = "0.1.4")]
         ["serve-guests"] => {
             let (node, addresses) = guests::serve().await;
             serve_until_input_ends(&node, &addresses).await?;
         }
-        #[cfg(feature = "0.1.4")]
         ["visit-guests", listener, lines, site] => guests::visitor::visit(listener, lines, site).await,
-        #[cfg(feature = "0.1.4")]
         ["serve-numbers", address, file] => {
             let node = handover::serve(address, file).await;
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
-        #[cfg(feature = "0.1.4")]
         ["send-numbers", first, second] => {
             handover::send([first, second], BufReader::new(stdin()).lines().next_line()).await;
         }
-        #[cfg(feature = "0.1.5")]
         ["write-users", store] => {
             let address = store.to_owned();
             tokio::task::spawn_blocking(move || users::stored::write_ahead(&address)).await?;
         }
-        #[cfg(feature = "0.1.5")]
         ["serve-users"] => {
             let (node, addresses) = users::serve().await;
             serve_until_input_ends(&node, &addresses).await?;
         }
-        #[cfg(feature = "0.1.5")]
         ["visit-users", lines, site, successor] => users::visitor::visit(lines, site, successor).await,
-        #[cfg(feature = "0.1.5")]
         ["serve-workshop"] => {
             let (node, _tree) = workshop::serve().await;
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
-        #[cfg(feature = "0.1.5")]
         ["visit-workshop", address] => workshop::visit(address).await,
-        #[cfg(feature = "0.1.6")]
         ["write-market", store] => {
             let address = store.to_owned();
             tokio::task::spawn_blocking(move || market::stored::write_ahead(&address)).await?;
             market::stored::write(store::open(store).await).await;
         }
-        #[cfg(feature = "0.1.6")]
         ["serve-market", name] => {
             let node = market::serve(name).await;
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
-        #[cfg(feature = "0.1.6")]
         ["visit-market", first, second] => market::visitor::visit([first, second]).await,
-        #[cfg(feature = "0.1.6")]
         ["serve-lobby"] => {
             let (node, address) = lobby::serve().await;
             serve_until_input_ends(&node, &address).await?;
         }
-        #[cfg(feature = "0.1.6")]
         ["visit-lobby", address] => lobby::visit(address).await,
-        #[cfg(feature = "0.1.7")]
         ["write-directory", store] => {
             let address = store.to_owned();
             tokio::task::spawn_blocking(move || directory::write_ahead(&address)).await?;
         }
-        #[cfg(feature = "0.1.7")]
         ["write-kinds", store] => {
             let address = store.to_owned();
             tokio::task::spawn_blocking(move || kinds::write_ahead(&address)).await?;
             let _node = kinds::write(store::open(store).await).await;
             std::process::exit(0);
         }
-        #[cfg(feature = "0.1.7")]
         ["host-kinds", store, ref contacts @ ..] => {
             let node = kinds::host(store::open(store).await, contacts).await;
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
-        #[cfg(feature = "0.1.7")]
         ["visit-kinds", name, ref contacts @ ..] => {
             let mut visitor = kinds::Visitor::start(name, contacts).await;
             let mut lines = BufReader::new(stdin()).lines();

@@ -175,7 +175,6 @@ pub async fn write(store: Store, large: usize) -> Node {
 /// Makes the calls of `withdraw_once` anew, under a clock that is so far ahead that their first results have ended.
 ///
 /// Since 0.1.3, a load removes such results two hours after their calls, and a fixture has to last longer.
-#[cfg(feature = "0.1.3")]
 pub(crate) async fn renew_results(store: &Store) {
     let node = builder().entities(accounts(store)).start().await.unwrap();
     assert_eq!(node.entity::<Account>("once").deposit(100).await, Ok(500));

@@ -1,4 +1,4 @@
-//! What 0.1.5 has added to the life of actors: wired children, standalone actors, and the `stop` of a remote entity.
+//! The life of actors: wired children, standalone actors, and the `stop` of a remote entity.
 
 use distributed_actor::{
     ActorRef, CallError, Context, MemoryStore, Node, SpawnOptions, SystemError, Terminated, distributed_actor,

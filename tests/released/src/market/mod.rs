@@ -1,4 +1,4 @@
-//! What 0.1.6 has added to calls: replicas, generic methods, and values in another encoding.
+//! Replicas, generic methods, and values in another encoding.
 //!
 //! The ids of generic methods and the schemas of a `Via` have the names of these types, so those never change.
 

@@ -1,4 +1,4 @@
-//! Entities with what 0.1.1 has added: tables, logs, posts, idempotency keys, deletion, expiry and live values.
+//! Entities with tables, logs, posts, idempotency keys, deletion, expiry and live values.
 //!
 //! Stored posts name these methods and their types, so those never change.
 

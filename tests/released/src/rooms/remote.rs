@@ -15,7 +15,7 @@ pub async fn host() -> Node {
     Node::builder().listen("tcp://127.0.0.1:0").entities::<Room>(MemoryStore::new()).start().await.unwrap()
 }
 
-/// Uses each kind of message that 0.1.1 has added, but for posts, which `load` sends.
+/// Uses each kind of message for entities, but for posts, which `load` sends.
 pub async fn visit(address: &str) {
     let node = Node::builder().call_timeout(PATIENCE).start().await.unwrap();
     let host = node.connect(address).await.unwrap();

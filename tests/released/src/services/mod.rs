@@ -1,4 +1,4 @@
-//! What 0.1.3 has added between nodes: services, credentials, packed values and `kill`.
+//! Services, credentials, packed values and `kill`.
 //!
 //! The methods report the options with which they were called, so a caller notices each one that is lost.
 

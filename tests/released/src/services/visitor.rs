@@ -118,7 +118,7 @@ async fn options_arrive(desk: &ActorRef<Desk>) {
     assert_eq!(desk.take_notes().await.unwrap(), []);
 }
 
-/// Calls the node of `wire::serve` as a service. A release before 0.1.3 knows neither those nor credentials.
+/// Calls the node of `wire::serve` as a service.
 pub async fn visit_peer(address: &str) {
     let node = guarded().start().await.unwrap();
     let peer = ActorRef::with_credential(&node.service::<Peer>(address, "peer").unwrap(), TOKEN);

@@ -1,4 +1,4 @@
-//! What 0.1.5 has added between nodes: the user of a connection, with its login and its logout.
+//! The user of a connection, with its login and its logout.
 
 pub mod stored;
 pub mod visitor;

@@ -83,7 +83,7 @@ async fn a_logout_ends_only_the_connections_of_its_user(lines: &str, site: &str)
         let lost = guest.node.watch_node(given.id().node());
         devices.push((guest, given, lost));
     }
-    // A device may log in again while the logout runs. 0.1.5 then ends and counts that connection, too.
+    // A device may log in again while the logout runs. The logout may then end and count that connection, too.
     assert!(bert.porter.log_out("cleo".into()).await.unwrap() >= 2);
     for (guest, given, lost) in devices {
         lost.await;

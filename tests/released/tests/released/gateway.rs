@@ -10,7 +10,7 @@ use prost::Message;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
-use crate::{program::Build, release::Release};
+use crate::program::Build;
 
 #[tokio::test]
 async fn released_clients_get_the_same_answers_from_the_gateway() {
@@ -22,13 +22,11 @@ async fn released_clients_get_the_same_answers_from_the_gateway() {
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn the_expected_answers_are_those_of_the_released_gateway() {
-    for release in Release::all() {
-        let mut gateway = Build::Released(release).start(&["gateway"]);
-        let address = gateway.read_line().await;
-        with_http(&address).await;
-        with_grpc(&address).await;
-        gateway.finish().await;
-    }
+    let mut gateway = Build::Released.start(&["gateway"]);
+    let address = gateway.read_line().await;
+    with_http(&address).await;
+    with_grpc(&address).await;
+    gateway.finish().await;
 }
 
 async fn with_http(address: &str) {

@@ -1,6 +1,6 @@
-//! Guests, `Dial`, cloned servers and pages, between a node of a release and one of today.
+//! Guests, `Dial`, cloned servers and pages, between a node of the last release and one of today.
 
-use crate::{program::Build, release::Release};
+use crate::program::Build;
 
 async fn meet([server, visitor]: [Build; 2]) {
     let mut server = server.start(&["serve-guests"]);
@@ -19,7 +19,7 @@ async fn guests_of_today_reach_a_cloned_server_by_a_listener_by_a_closure_and_as
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_guests_reach_each_others_cloned_servers_by_a_listener_by_a_closure_and_as_pages() {
-    for builds in Release::with_guests().flat_map(Release::pairs) {
+    for builds in Build::PAIRS {
         meet(builds).await;
     }
 }

@@ -1,6 +1,6 @@
-//! A client's logout and the presence of its user, between a node of a release and one of today.
+//! A client's logout and the presence of its user, between a node of the last release and one of today.
 
-use crate::{program::Build, release::Release};
+use crate::program::Build;
 
 async fn meet([server, visitor]: [Build; 2]) {
     let mut server = server.start(&["serve-lobby"]);
@@ -17,7 +17,7 @@ async fn a_user_of_today_is_present_until_its_client_logs_out() {
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_users_are_present_until_their_clients_log_out() {
-    for builds in Release::with_market().flat_map(Release::pairs) {
+    for builds in Build::PAIRS {
         meet(builds).await;
     }
 }

@@ -26,7 +26,7 @@ async fn keys_are_placed_as_in_the_release() {
     let table = released::placement::table().await;
     for release in Release::all() {
         let write = async || {
-            let printed = Build::Released(release).command(&["placement"]).output().await.unwrap();
+            let printed = Build::Released.command(&["placement"]).output().await.unwrap();
             String::from_utf8(printed.stdout).unwrap()
         };
         assert_eq!(table, release.fixture("placement.txt", write).await);

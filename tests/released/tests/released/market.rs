@@ -1,6 +1,6 @@
-//! Replicas, generic methods and `Via`, between a node of a release and one of today.
+//! Replicas, generic methods and `Via`, between a node of the last release and one of today.
 
-use crate::{program::Build, release::Release};
+use crate::program::Build;
 
 /// The second server has the visitor's build, so the replicas are of both builds.
 async fn meet([other, own]: [Build; 2]) {
@@ -20,7 +20,7 @@ async fn nodes_of_today_use_replicas_generic_methods_and_other_encodings() {
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_nodes_use_replicas_generic_methods_and_other_encodings() {
-    for builds in Release::with_market().flat_map(Release::pairs) {
+    for builds in Build::PAIRS {
         meet(builds).await;
     }
 }

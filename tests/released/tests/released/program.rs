@@ -1,4 +1,4 @@
-//! The program of `src/` as a process, built against a release or against today's crates.
+//! The program of `src/` as a process, built against the last release or against today's crates.
 
 use std::{env, path::PathBuf, process::Stdio};
 
@@ -9,12 +9,12 @@ use tokio::{
     time::timeout,
 };
 
-use crate::release::Release;
-
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Build {
-    Released(Release),
+    Released,
     Today,
+    /// The program of `refused/` instead, with the newest release whose nodes are refused.
+    Refused,
 }
 
 pub(crate) struct Program {
@@ -24,12 +24,15 @@ pub(crate) struct Program {
 }
 
 impl Build {
+    /// The last release and today's build, in both orders.
+    pub(crate) const PAIRS: [[Self; 2]; 2] = [[Self::Released, Self::Today], [Self::Today, Self::Released]];
+
     pub(crate) fn command(self, arguments: &[&str]) -> Command {
+        let folder =
+            || PathBuf::from(env::var("RELEASED_NODES").expect("`.ci/servers` has built the released programs"));
         let mut command = Command::new(match self {
-            Self::Released(release) => {
-                let folder = env::var("RELEASED_NODES").expect("`.ci/servers` has built the released programs");
-                PathBuf::from(folder).join(format!("released-{}", release.version().replace('.', "-")))
-            }
+            Self::Released => folder().join("last-release"),
+            Self::Refused => folder().join("refused-release"),
             Self::Today => env!("CARGO_BIN_EXE_released-node").into(),
         });
         command.args(arguments).kill_on_drop(true);

@@ -1,4 +1,4 @@
-//! Services, credentials and packed values, between a node of a release and one of today.
+//! Services, credentials and packed values, between a node of the last release and one of today.
 
 use std::{collections::HashMap, fs};
 
@@ -32,7 +32,7 @@ async fn a_client_of_today_keeps_its_services_and_options_through_a_restart() {
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_clients_keep_their_services_and_options_through_an_upgrade_and_back() {
-    for [other, own] in Release::with_services().flat_map(Release::pairs) {
+    for [other, own] in Build::PAIRS {
         // Unlike a free port, this address cannot be taken between two servers.
         let folder = tempfile::tempdir().unwrap();
         let address = format!("unix://{}/desk", folder.path().display());
@@ -50,18 +50,16 @@ async fn old_and_new_clients_keep_their_services_and_options_through_an_upgrade_
 
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
-async fn a_service_with_a_credential_reaches_a_server_of_each_release() {
-    for release in Release::all() {
-        let mut server = Build::Released(release).start(&["serve", "tcp://127.0.0.1:0", "plain"]);
-        visitor::visit_peer(&server.read_line().await).await;
-        server.finish().await;
-    }
+async fn a_service_with_a_credential_reaches_a_server_of_the_last_release() {
+    let mut server = Build::Released.start(&["serve", "tcp://127.0.0.1:0", "plain"]);
+    visitor::visit_peer(&server.read_line().await).await;
+    server.finish().await;
 }
 
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_clients_keep_their_messages_in_order_through_an_upgrade_and_back() {
-    for [other, own] in Release::with_guests().flat_map(Release::pairs) {
+    for [other, own] in Build::PAIRS {
         let folder = tempfile::tempdir().unwrap();
         let file = format!("{}/numbers", folder.path().display());
         let [first, second] = ["first", "second"].map(|name| format!("unix://{}/{name}", folder.path().display()));
@@ -92,7 +90,7 @@ async fn old_and_new_clients_keep_their_messages_in_order_through_an_upgrade_and
 async fn replicas_use_old_and_new_servers_until_the_last_one_ends() {
     let mut servers = Vec::new();
     let mut addresses = Vec::new();
-    for build in Release::all().map(Build::Released).chain([Build::Today]) {
+    for build in [Build::Released, Build::Today] {
         let mut server = build.start(&["serve", "tcp://127.0.0.1:0", "plain"]);
         addresses.push(server.read_line().await);
         servers.push(server);
@@ -121,13 +119,11 @@ async fn replicas_use_old_and_new_servers_until_the_last_one_ends() {
 #[tokio::test]
 async fn requests_to_a_service_have_the_released_bytes() {
     let today = record_samples(Build::Today).await;
-    for release in Release::with_services() {
-        let released = release.fixture("requests.txt", async || record_samples(Build::Released(release)).await).await;
-        for (today, released) in today.lines().zip(released.lines()) {
-            assert_eq!(today, released);
-        }
-        assert_eq!(today.lines().count(), released.lines().count());
+    let released = Release::last().fixture("requests.txt", async || record_samples(Build::Released).await).await;
+    for (today, released) in today.lines().zip(released.lines()) {
+        assert_eq!(today, released);
     }
+    assert_eq!(today.lines().count(), released.lines().count());
 }
 
 /// Plays the server of a service, and returns a line for each request that the program sends to it.

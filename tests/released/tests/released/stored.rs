@@ -2,7 +2,6 @@
 
 use std::{fmt::Write as _, fs, io::Write as _, path::Path};
 
-use distributed_actor::FileStore;
 use released::{directory, guests, kinds, ledgers, market, results, rooms, store, stored, users};
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -18,39 +17,15 @@ async fn a_released_folder_opens_whole() {
     }
 }
 
-/// At this size, format 1 has moved states from its journal to sorted files, and format 2 has many segments.
+/// At this size, the folder has many segments.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn a_released_folder_of_forty_megabytes_opens_whole() {
-    for release in Release::all() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().to_str().unwrap();
-        Build::Released(release).start(&["write", path, "400"]).finish().await;
-        let (segments, more_than) =
-            if release == Release::first() { ("data/partitions/entities/segments", 0) } else { ("entity-log", 2) };
-        assert!(fs::read_dir(folder.path().join(segments)).unwrap().count() > more_than);
-        stored::read(store::open(path).await, 400).await;
-    }
-}
-
-#[tokio::test]
-#[ignore = "needs the released program: see .ci/servers"]
-async fn a_program_of_format_1_refuses_a_migrated_folder_a_new_one_and_a_backup() {
     let folder = tempfile::tempdir().unwrap();
-    let [migrated, new, backup] = ["migrated", "new", "backup"].map(|name| folder.path().join(name));
-    restore(&migrated, &files_of(Release::first()).await);
-    FileStore::open(&new).unwrap();
-    FileStore::open(&migrated).unwrap().backup(&backup).await.unwrap();
-    for folder in [migrated, new, backup] {
-        // A backup has no lock file, and every program creates one.
-        fs::write(folder.join("lock"), []).unwrap();
-        let before = dump(&folder, Path::new(""));
-        let opened =
-            Build::Released(Release::first()).command(&["open", folder.to_str().unwrap()]).output().await.unwrap();
-        let error = String::from_utf8_lossy(&opened.stderr);
-        assert!(!opened.status.success() && error.contains("InvalidVersion"), "{error}");
-        assert!(dump(&folder, Path::new("")) == before);
-    }
+    let path = folder.path().to_str().unwrap();
+    Build::Released.start(&["write", path, "400"]).finish().await;
+    assert!(fs::read_dir(folder.path().join("entity-log")).unwrap().count() > 2);
+    stored::read(store::open(path).await, 400).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -59,7 +34,7 @@ async fn a_released_table_opens_whole() {
     for release in Release::all() {
         let dump = async || {
             let server = Server::postgres().await;
-            write(release, &server.address).await;
+            write(&server.address).await;
             let dumped = Command::new("pg_dump").args(["--inserts", "--no-owner", &server.address]).output().await;
             let is_data =
                 |line: &&str| !["--", "\\", "SET ", "SELECT ", "\n"].iter().any(|start| line.starts_with(start));
@@ -86,7 +61,7 @@ async fn released_keys_of_etcd_open_whole() {
     for release in Release::all() {
         let dump = async || {
             let server = Server::etcd().await;
-            write(release, &server.address).await;
+            write(&server.address).await;
             let all = ask(&server, "/v3/kv/range", r#"{"key": "AA==", "range_end": "AA=="}"#).await;
             let put = |pair: &Value| json!({"key": pair["key"], "value": pair["value"].as_str().unwrap_or_default()});
             let lines = all["kvs"].as_array().unwrap().iter().map(put);
@@ -108,54 +83,37 @@ async fn released_keys_of_etcd_open_whole() {
     }
 }
 
-async fn write(release: Release, address: &str) {
-    Build::Released(release).start(&["write", address, "0"]).finish().await;
-    if release.has_rooms() {
-        Build::Released(release).start(&["write-rooms", address]).finish().await;
-    }
-    if release.has_ledgers() {
-        Build::Released(release).start(&["write-ledgers", address]).finish().await;
-    }
-    if release.has_services() {
-        Build::Released(release).start(&["write-results", address]).finish().await;
-    }
-    if release.has_guests() {
-        Build::Released(release).start(&["write-guests", address]).finish().await;
-    }
-    if release.has_users() {
-        Build::Released(release).start(&["write-users", address]).finish().await;
-    }
-    if release.has_market() {
-        Build::Released(release).start(&["write-market", address]).finish().await;
-    }
-    if release.has_kinds() {
-        Build::Released(release).start(&["write-directory", address]).finish().await;
-        Build::Released(release).start(&["write-kinds", address]).finish().await;
+/// Has the last release fill a store.
+async fn write(address: &str) {
+    Build::Released.start(&["write", address, "0"]).finish().await;
+    for module in ["rooms", "ledgers", "results", "guests", "users", "market", "directory", "kinds"] {
+        Build::Released.start(&[&format!("write-{module}"), address]).finish().await;
     }
 }
 
+/// Reads what the program had when that release wrote its fixtures.
 async fn read(release: Release, address: &str) {
     let store = store::open(address).await;
     stored::read(store.clone(), 0).await;
-    if release.has_rooms() {
+    if release.is_since("0.1.1") {
         rooms::stored::read(store.clone()).await;
     }
-    if release.has_ledgers() {
+    if release.is_since("0.1.2") {
         ledgers::read(store.clone()).await;
     }
-    if release.has_services() {
+    if release.is_since("0.1.3") {
         results::read(store.clone()).await;
     }
-    if release.has_guests() {
+    if release.is_since("0.1.4") {
         guests::stored::read(store.clone()).await;
     }
-    if release.has_users() {
+    if release.is_since("0.1.5") {
         users::stored::read(store.clone()).await;
     }
-    if release.has_market() {
+    if release.is_since("0.1.6") {
         market::stored::read(store.clone()).await;
     }
-    if release.has_kinds() {
+    if release.is_since("0.1.7") {
         directory::read(store.clone()).await;
         kinds::read(store).await;
     }
@@ -164,7 +122,7 @@ async fn read(release: Release, address: &str) {
 async fn files_of(release: Release) -> String {
     let write_and_dump = async || {
         let folder = tempfile::tempdir().unwrap();
-        write(release, folder.path().to_str().unwrap()).await;
+        write(folder.path().to_str().unwrap()).await;
         dump(folder.path(), Path::new(""))
     };
     release.fixture("files.txt", write_and_dump).await

@@ -1,8 +1,7 @@
-//! A cluster with entities goes from each release to today's code, and back.
+//! A cluster with entities goes from the last release to today's code, and back.
 
 use crate::{
     program::{Build, Program},
-    release::Release,
     servers::Server,
 };
 
@@ -40,19 +39,18 @@ impl Cluster {
     }
 }
 
-async fn upgrade_and_roll_back(release: Release, store: Server) {
-    let (released, rooms) = (Build::Released(release), if release.has_rooms() { "3" } else { "0" });
+async fn upgrade_and_roll_back(store: Server) {
     let mut cluster = Cluster { store: store.address.clone(), hosts: Vec::new(), loads: Vec::new() };
     for _ in 0..HOSTS {
-        cluster.add_host(released).await;
+        cluster.add_host(Build::Released).await;
     }
-    for (build, name) in [(released, "old"), (Build::Today, "new")] {
-        let mut load = cluster.start(build, &["load", name, rooms]);
+    for (build, name) in [(Build::Released, "old"), (Build::Today, "new")] {
+        let mut load = cluster.start(build, &["load", name]);
         load.read_line().await;
         cluster.loads.push(load);
     }
     cluster.serves().await;
-    for build in [[Build::Today; HOSTS], [released; HOSTS]].concat() {
+    for build in [[Build::Today; HOSTS], [Build::Released; HOSTS]].concat() {
         cluster.hosts.remove(0).0.finish().await;
         cluster.serves().await;
         cluster.add_host(build).await;
@@ -65,15 +63,11 @@ async fn upgrade_and_roll_back(release: Release, store: Server) {
 #[tokio::test]
 #[ignore = "needs the released program and a PostgreSQL server: see .ci/servers"]
 async fn no_call_is_lost_while_members_on_postgres_are_replaced_one_by_one() {
-    for release in Release::all() {
-        upgrade_and_roll_back(release, Server::postgres().await).await;
-    }
+    upgrade_and_roll_back(Server::postgres().await).await;
 }
 
 #[tokio::test]
 #[ignore = "needs the released program and an etcd server: see .ci/servers"]
 async fn no_call_is_lost_while_members_on_etcd_are_replaced_one_by_one() {
-    for release in Release::all() {
-        upgrade_and_roll_back(release, Server::etcd().await).await;
-    }
+    upgrade_and_roll_back(Server::etcd().await).await;
 }

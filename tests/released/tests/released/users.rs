@@ -1,6 +1,6 @@
-//! The user of a connection, between a node of a release and one of today.
+//! The user of a connection, between a node of the last release and one of today.
 
-use crate::{program::Build, release::Release};
+use crate::program::Build;
 
 /// The successor has the visitor's build, so a client moves between servers of both builds.
 async fn meet([other, own]: [Build; 2]) {
@@ -24,7 +24,7 @@ async fn users_of_today_log_in_log_out_and_move_to_another_server() {
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_users_log_in_log_out_and_move_between_each_others_servers() {
-    for builds in Release::with_users().flat_map(Release::pairs) {
+    for builds in Build::PAIRS {
         meet(builds).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Clients of entities on the web, as they were written and generated since 0.1.1.
+//! Clients of entities on the web, as they were written and generated for the last release.
 
 use std::{fs, path::Path};
 
@@ -25,11 +25,9 @@ async fn released_routes_of_entities_give_the_same_answers() {
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_gateways_serve_each_others_entities() {
-    for release in Release::with_rooms() {
-        for builds in release.pairs().into_iter().chain([[Build::Released(release); 2]]) {
-            let (_programs, address) = serve(builds).await;
-            check_routes(&address).await;
-        }
+    for builds in Build::PAIRS.into_iter().chain([[Build::Released; 2]]) {
+        let (_programs, address) = serve(builds).await;
+        check_routes(&address).await;
     }
 }
 
@@ -38,14 +36,12 @@ async fn old_and_new_gateways_serve_each_others_entities() {
 async fn a_typescript_program_works_with_its_released_client_and_with_a_new_one() {
     let client_of = async |address: &str| send(address, Request::get("/client.ts"), "").await.1;
     let (_programs, address) = serve([Build::Today; 2]).await;
-    let mut clients = vec![("today", client_of(&address).await)];
-    for release in Release::with_rooms() {
-        let generate = async || {
-            let (_programs, address) = serve([Build::Released(release); 2]).await;
-            client_of(&address).await
-        };
-        clients.push((release.version(), release.fixture("client.ts", generate).await));
-    }
+    let generate = async || {
+        let (_programs, address) = serve([Build::Released; 2]).await;
+        client_of(&address).await
+    };
+    let released = Release::last().fixture("client.ts", generate).await;
+    let clients = [("today", client_of(&address).await), ("released", released)];
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("package.json"), r#"{ "type": "module" }"#).unwrap();
     let mut tsc =
@@ -54,7 +50,7 @@ async fn a_typescript_program_works_with_its_released_client_and_with_a_new_one(
         let own = folder.path().join(name);
         fs::create_dir(&own).unwrap();
         fs::write(own.join("client.ts"), client).unwrap();
-        fs::write(own.join("program.ts"), include_str!("../../fixtures/0.1.1/program.ts")).unwrap();
+        fs::copy(Release::last().folder().join("program.ts"), own.join("program.ts")).unwrap();
         tsc += &format!(" {name}/program.ts");
     }
     run(folder.path(), "npx", &tsc.split(' ').collect::<Vec<_>>()).await;

@@ -1,12 +1,12 @@
-//! A node of a release and one of today call each other. The memory transport does not leave its process.
+//! A node of the last release and one of today call each other. The memory transport does not leave its process.
 
-use distributed_actor::{Node, Outcome, security::DevelopmentCa, snapshot::SnapshotRequest};
+use distributed_actor::{Node, security::DevelopmentCa, snapshot::SnapshotRequest};
 
-use crate::{program::Build, release::Release, servers::Server};
+use crate::{program::Build, servers::Server};
 
-/// Today's build visits each release, and is visited by it. `address` gets the number of the round.
+/// Today's build visits the last release, and is visited by it. `address` gets the number of the round.
 async fn meet(address: impl Fn(usize) -> String, security: &str) {
-    for (round, [server, visitor]) in Release::all().flat_map(Release::pairs).enumerate() {
+    for (round, [server, visitor]) in Build::PAIRS.into_iter().enumerate() {
         let mut server = server.start(&["serve", &address(round), security]);
         visitor.start(&["visit", &server.read_line().await, security]).finish().await;
         server.finish().await;
@@ -39,7 +39,7 @@ async fn old_and_new_call_each_other_over_tcp() {
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_nodes_are_guests_and_come_back_as_new_ones() {
     let server = released::wire::open(Node::builder().listen("tcp://127.0.0.1:0").guests()).await;
-    for build in Release::all().map(Build::Released).chain([Build::Today]) {
+    for build in [Build::Released, Build::Today] {
         let mut guest = build.start(&["visit-as-guest", server.address().as_str()]);
         for _ in 0..2 {
             assert!(server.dismiss(guest.read_line().await.parse().unwrap()));
@@ -86,7 +86,7 @@ async fn old_and_new_call_each_other_over_nats() {
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_call_follow_and_administer_each_others_entities() {
-    for [host, visitor] in Release::with_rooms().flat_map(Release::pairs) {
+    for [host, visitor] in Build::PAIRS {
         let mut host = host.start(&["host-rooms"]);
         visitor.start(&["visit-rooms", &host.read_line().await]).finish().await;
         host.finish().await;
@@ -95,11 +95,10 @@ async fn old_and_new_call_follow_and_administer_each_others_entities() {
 
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
-async fn old_and_new_exchange_snapshots_and_the_old_node_refuses_a_diagnosis() {
-    let mut server = Build::Released(Release::first()).start(&["serve", "tcp://127.0.0.1:0", "plain"]);
+async fn todays_node_gets_the_snapshot_of_an_old_one() {
+    let mut server = Build::Released.start(&["serve", "tcp://127.0.0.1:0", "plain"]);
     let (node, request) = (released::wire::serve("mem://console", "plain").await, SnapshotRequest::new());
     let old = node.connect(server.read_line().await.as_str()).await.unwrap();
-    assert_eq!(node.diagnose(old, &request).await.unwrap_err().outcome(), Outcome::NotExecuted);
     assert_eq!(node.snapshot_of(old, &request).await.unwrap().listed[0].names, ["peer"]);
     server.finish().await;
 }

@@ -1,6 +1,6 @@
-//! Wired children, standalone actors and the `stop` of an entity, between a node of a release and one of today.
+//! Wired children, standalone actors and the `stop` of an entity, between a node of the last release and one of today.
 
-use crate::{program::Build, release::Release};
+use crate::program::Build;
 
 async fn meet([server, visitor]: [Build; 2]) {
     let mut server = server.start(&["serve-workshop"]);
@@ -17,7 +17,7 @@ async fn nodes_of_today_use_wired_children_and_standalone_actors_and_stop_an_ent
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_nodes_use_wired_children_and_standalone_actors_and_stop_an_entity() {
-    for builds in Release::with_users().flat_map(Release::pairs) {
+    for builds in Build::PAIRS {
         meet(builds).await;
     }
 }
