@@ -9,6 +9,7 @@ mod market;
 mod own_store;
 mod own_transport;
 mod program;
+mod refused;
 mod release;
 mod servers;
 mod services;

@@ -71,3 +71,42 @@ async fn no_call_is_lost_while_members_on_postgres_are_replaced_one_by_one() {
 async fn no_call_is_lost_while_members_on_etcd_are_replaced_one_by_one() {
     upgrade_and_roll_back(Server::etcd().await).await;
 }
+
+/// Follows the upgrade step for generic entities and those with only the methods of protocols: all their hosts stop first.
+async fn upgrade_with_a_stop(store: Server) {
+    let mut cluster = Cluster { store: store.address.clone(), hosts: Vec::new(), loads: Vec::new() };
+    let mut contacts = Vec::new();
+    for (build, name) in [(Build::Released, "old"), (Build::Today, "new")] {
+        let role = ["visit-kinds", name].into_iter().chain(contacts.iter().map(String::as_str));
+        let mut visitor = build.start(&role.collect::<Vec<_>>());
+        contacts.push(visitor.read_line().await);
+        cluster.loads.push(visitor);
+    }
+    // The second hosts of today find what the first ones have made of the rows.
+    for build in [Build::Released, Build::Today, Build::Today] {
+        for _ in 0..2 {
+            let mut host = cluster.start(build, &["host-kinds", &store.address, &contacts[0], &contacts[1]]);
+            let address = host.read_line().await;
+            cluster.hosts.push((host, address));
+        }
+        cluster.serves().await;
+        for (host, _) in cluster.hosts.drain(..) {
+            host.finish().await;
+        }
+    }
+    for visitor in cluster.loads {
+        visitor.finish().await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs the released program and a PostgreSQL server: see .ci/servers"]
+async fn entities_with_a_former_kind_are_whole_on_postgres_after_all_their_hosts_are_replaced() {
+    upgrade_with_a_stop(Server::postgres().await).await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program and an etcd server: see .ci/servers"]
+async fn entities_with_a_former_kind_are_whole_on_etcd_after_all_their_hosts_are_replaced() {
+    upgrade_with_a_stop(Server::etcd().await).await;
+}
