@@ -70,7 +70,7 @@ fn watches_that_are_taken_back_at_once_take_no_memory() {
     }));
 }
 
-/// Links are casts, of which a peer may have 1,024 in flight.
+/// Links are casts, of which a peer may have 1,024 in flight. This peer keeps to its credit and to pauses.
 #[test]
 fn links_that_are_taken_back_at_once_take_no_memory() {
     isolated(attack(8 << 20, async |peer, victim, id| {
@@ -78,6 +78,7 @@ fn links_that_are_taken_back_at_once_take_no_memory() {
             Frame::DefineMethod { index: 0, hash: MethodInfo::hash_of(LINK), name: LINK, signature: "", structure: 0 };
         peer.send(&info).await.unwrap();
         let mut room = 1024;
+        let mut has_to_pause = false;
         for number in 0..75 {
             let mut bytes = Vec::new();
             while room >= 2 {
@@ -92,9 +93,11 @@ fn links_that_are_taken_back_at_once_take_no_memory() {
                 }
             }
             peer.send_bytes(bytes).await.unwrap();
-            while room < 2 {
-                if let Ok(Frame::Credit { casts, .. }) = peer.receive().await.unwrap().unwrap().frame() {
-                    room += casts;
+            while room < 2 || has_to_pause {
+                match peer.receive().await.unwrap().unwrap().frame() {
+                    Ok(Frame::Credit { casts, .. }) => room += casts,
+                    Ok(Frame::Pause { is_paused, .. }) => has_to_pause = is_paused,
+                    _ => {}
                 }
             }
         }

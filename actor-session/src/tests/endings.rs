@@ -11,7 +11,7 @@ use crate::{CloseReason, Event, Fault, Frame, Goodbye, Reply};
 
 #[test]
 fn frames_behind_the_peers_goodbye_do_no_harm() {
-    for code in [0, 1, 2, 3, 4, 5, 127] {
+    for code in [0, 1, 2, 3, 4, 5, 6, 127] {
         for frame in all_kinds() {
             let mut raw = Raw::with_calls(true);
             raw.send(&define(0)).unwrap();
@@ -20,7 +20,12 @@ fn frames_behind_the_peers_goodbye_do_no_harm() {
             let result = raw.send_bytes(&bytes);
             // The goodbye is reported first, whatever follows it.
             let Some(Event::Goodbye(goodbye)) = raw.event() else { panic!("no goodbye") };
-            assert_eq!(goodbye.to_wire(), (code, if code < 4 { "" } else { "why" }));
+            let text = match code {
+                0..4 => "",
+                5 => "the user has logged out",
+                _ => "why",
+            };
+            assert_eq!(goodbye.to_wire(), (code, text));
             assert_eq!(CloseReason::PeerGoodbye(goodbye).fault(), Fault::Nobody);
             raw.end(result);
         }

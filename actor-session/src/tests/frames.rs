@@ -86,7 +86,7 @@ fn a_frame_that_lacks_its_end_or_has_too_much_of_it_is_refused_or_another_frame(
         assert_ne!(Frame::parse(&body), Ok(frame));
     }
     assert_eq!(Frame::parse(&[]), Err(FrameError::Malformed { kind: 0, field: "kind" }));
-    for kind in [0, 8, 26, 255] {
+    for kind in [0, 8, 28, 255] {
         assert_eq!(Frame::parse(&[kind]), Err(FrameError::UnknownKind(kind)));
     }
     // A reason has only one valid encoding. Here the length of its text takes one byte more than necessary.

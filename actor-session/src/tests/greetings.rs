@@ -114,17 +114,16 @@ fn a_hello_with_any_one_byte_changed_is_refused_or_accepted_within_the_limits() 
 #[test]
 fn a_hello_that_lacks_its_end_or_has_more_is_refused_unless_only_an_extension_is_gone() {
     let body = body_of(&hello(dialer()));
-    let extensions = [2 + 8, 2 + 16];
+    // Only `expected` may be missing, which is the last extension.
+    let expected_length = 2 + 16;
     for length in 0..body.len() {
         match offered(&body[..length]) {
-            Ok(()) => {
-                assert!(extensions.contains(&(body.len() - length)) || body.len() - length == 28, "{length}");
-            }
+            Ok(()) => assert_eq!(body.len() - length, expected_length),
             Err(HandshakeError::Malformed { .. } | HandshakeError::OtherCluster { .. }) => {}
             Err(other) => panic!("{length}: {other:?}"),
         }
     }
-    for more in [&[0_u8][..], &[9], &[9, 1], &[9, 2, 0], &[0xff; 12], &[3, 8, 0, 0, 0, 0, 0, 0, 0, 0]] {
+    for more in [&[0_u8][..], &[9], &[9, 1], &[9, 2, 0], &[0xff; 12]] {
         let changed = [&body, more].concat();
         assert!(matches!(offered(&changed), Err(HandshakeError::Malformed { .. })), "{more:?}");
     }
@@ -153,6 +152,7 @@ fn a_hello_reply_with_any_one_byte_changed_is_refused_or_accepted_by_the_dialer(
             Err(
                 HandshakeError::Malformed { .. }
                 | HandshakeError::VersionUnsupported { .. }
+                | HandshakeError::Outdated { .. }
                 | HandshakeError::NodeReplaced { .. }
                 | HandshakeError::OtherCluster { .. },
             ) => assert_over(dialer),
@@ -260,7 +260,7 @@ fn addresses_are_bounded_one_by_one_and_together() {
 #[test]
 fn an_extension_stands_once_also_with_a_value_of_zero() {
     let body = body_of(&hello(config(1)));
-    for (extension, length) in [(1, 32), (2, 16), (3, 8), (5, 4)] {
+    for (extension, length) in [(1, 32), (2, 16), (9, 8), (5, 4)] {
         let mut value = vec![extension, length];
         value.resize(2 + usize::from(length), 0);
         let twice = [&body[..], &value, &value].concat();

@@ -382,7 +382,8 @@ fn frames_for_streams_that_do_not_exist_are_anomalies() {
         Frame::ItemsCredit { stream: 9, count: 1, bytes: 1 },
         Frame::ItemsClose { stream: 9 },
         chunk,
-        // The first one announces a stream, and the second one nothing.
+        // The first one announces a stream, the second one that it is endless, and the third one nothing.
+        some(1, 0, b""),
         some(1, 0, b""),
         some(1, 0, b""),
         Frame::ItemsEnd { stream: 1, error: b"" },

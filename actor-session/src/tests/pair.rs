@@ -11,7 +11,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::{
     Agreed, CallKey, CloseReason, Event, Handshake, HelloConfig, InboundCall, InboundKey, MethodKey, OutgoingCall,
-    Progress, Reply, ReplyBody, Session, limits::Limits,
+    Progress, Reply, ReplyBody, Session, feature, limits::Limits,
 };
 
 pub(super) const METHOD: MethodKey<'static> = MethodKey {
@@ -28,7 +28,7 @@ pub(super) fn node(bits: u128) -> NodeId {
 
 /// Returns the results of a handshake between a dialer and an acceptor with these limits.
 pub(super) fn agree(dialer: &Limits, acceptor: &Limits) -> (Agreed, Agreed) {
-    agree_with([(dialer, 0), (acceptor, 0)])
+    agree_with([(dialer, feature::REQUIRED), (acceptor, feature::REQUIRED)])
 }
 
 /// Acts like [`agree`], for a dialer and an acceptor with these limits and features.

@@ -101,5 +101,5 @@ async fn sent_to_a_peer(own: Limits, time: Duration, answers: bool) -> [usize; 2
 async fn a_peer_gets_no_more_pings_than_it_accepts_and_a_probe_every_three_seconds() {
     assert_eq!(sent_to_a_peer(eager(10 * MS, 50 * MS), 10 * SECOND, true).await, [88, 0]);
     // A peer that was frozen for this long reads all of them at once.
-    assert_eq!(sent_to_a_peer(eager(SECOND, Duration::MAX), 3600 * SECOND, false).await, [11, 1196]);
+    assert_eq!(sent_to_a_peer(eager(SECOND, Duration::MAX), 3600 * SECOND, false).await, [8, 1194]);
 }

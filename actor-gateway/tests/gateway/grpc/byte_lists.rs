@@ -66,9 +66,10 @@ async fn a_list_of_bytes_beside_names_arrives_whole_at_any_length() {
     node.register("files", &node.spawn(Files)).unwrap();
     let address = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address();
     for length in [1, 1023, 1024, 3_500_000] {
-        let message = bytes(number("data"), data(length));
+        let upload = bytes(number("data"), data(length));
+        let message = bytes(1, &upload);
         let asked = [varint(number("length"), length.into())];
-        let echoed = unary(address, "files.Files/Echo", &[bytes(number("upload"), &message)]).await.unwrap();
+        let echoed = unary(address, "files.Files/Echo", &[bytes(number("upload"), &upload)]).await.unwrap();
         assert!(echoed == message, "{length}");
         assert!(unary(address, "files.Files/Queue", &asked).await.unwrap() == message, "{length}");
         assert!(call(address, "files.Files/Parts", &asked).await.unwrap() == [&message[..]; 2], "{length}");
