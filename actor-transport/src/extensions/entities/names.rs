@@ -18,8 +18,7 @@ pub(crate) const FORMAT_LABEL: (&str, &str) = ("entities/", "5");
 /// The label of a type whose store belongs to a single node.
 pub(crate) const PRIVATE: &str = "private";
 
-/// The label of a type whose store is shared. The member also stands in for others that have lost the store. A member with
-/// the label `shared` does not.
+/// The label of a type whose store is shared. The member also stands in for others that have lost the store.
 pub(crate) const POOLED: &str = "pooled";
 
 /// Returns `true` if the member runs entities of this kind for others that have lost the store.
