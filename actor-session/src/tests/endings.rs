@@ -21,7 +21,7 @@ fn frames_behind_the_peers_goodbye_do_no_harm() {
             // The goodbye is reported first, whatever follows it.
             let Some(Event::Goodbye(goodbye)) = raw.event() else { panic!("no goodbye") };
             let text = match code {
-                0..4 => "",
+                0..=3 => "",
                 5 => "the user has logged out",
                 _ => "why",
             };
