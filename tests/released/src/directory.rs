@@ -36,7 +36,7 @@ pub struct Directory {
 impl Directory {
     #[distributed]
     fn list(&mut self, #[ctx] ctx: &Context<Self>) -> Listing {
-        let replicas = |servers: Result<Servers, _>| ctx.system().replicas(&servers.unwrap(), "peer").unwrap();
+        let replicas = |servers: Result<Servers, _>| ctx.system().replicas(servers.unwrap(), "peer").unwrap();
         let many: Vec<_> = (0..70).map(|number| format!("mem://down{number}")).chain([SERVER.into()]).collect();
         let listing = Listing {
             number: self.listings.len(),
