@@ -451,10 +451,9 @@ pub mod intercept;
 pub mod process;
 /// Certificates, and what a node knows about its peers.
 ///
-/// Between machines, load a `Tls` and pass it to the transport for TLS or QUIC. [`NodeBuilder::admit`] then decides which
-/// calls a peer may make. By default, each peer with a certificate may also stop actors:
-/// [`operations_only_for`](crate::security::operations_only_for) restricts that. Strangers should be
-/// [guests](NodeBuilder::guests), which reach only what they were given.
+/// Between machines, load a `Tls` and pass it to the transport for TLS or QUIC. A certificate lets a peer in as a guest, which can
+/// only call. [`NodeBuilder::trust`] gives more to the peers that are [`named`](crate::security::named), and
+/// [`NodeBuilder::admit`] decides about each call.
 pub mod security;
 #[cfg(feature = "signal")]
 pub mod signal;

@@ -268,6 +268,12 @@ impl Handshake {
         self.connection.user = Some(user);
     }
 
+    /// Replaces the addresses in an acceptor's answer, which may depend on who has dialed.
+    #[doc(hidden)]
+    pub fn announce_addresses(&mut self, addresses: Vec<String>) {
+        self.own.addresses = addresses;
+    }
+
     /// Accepts the connection. The session can begin once the bytes from [`transmit`](Self::transmit) are sent.
     ///
     /// # Errors

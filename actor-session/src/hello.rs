@@ -101,7 +101,7 @@ pub mod feature {
     /// The node reads messages that are compressed with LZ4. It depends on how the program was built, so [`ALL`] lacks it.
     #[doc(hidden)]
     pub const LZ4: u64 = 1 << 18;
-    /// Concerns one connection: its dialer has a listener for guests, so the acceptor may be its guest, too.
+    /// Concerns one connection: its dialer listens and may not trust the acceptor, which may then be its guest, too.
     #[doc(hidden)]
     pub const TAKES_GUESTS: u64 = 1 << 19;
     /// The features that a node with the default limits announces.

@@ -15,14 +15,15 @@ use transport_memory::MemoryTransport;
 /// The number of earlier pairs of nodes that a new pair is introduced to. Without a limit, the work would be quadratic.
 const INTRODUCED_MAX: usize = 64;
 
-/// Spawns `actor` on a node of its own, and returns a reference to it from a second node.
+/// Spawns `actor` on a node of its own, and returns a reference to it from a second node, which is a guest of the first.
 ///
 /// Calls are encoded, sent and decoded as between machines, but in memory. Both nodes run until the reference and its
 /// clones are dropped, and then the actor stops. `reference.system()` is the calling node: spawn actors there that the
 /// actor is to call back.
 ///
-/// Up to 65 such actors on one runtime can be sent each other's references. Send a clone, because a reference that was
-/// sent does not keep the nodes running.
+/// The actor is registered as `remote`. To stop it, to name a user, or to send it the references of other nodes, use [`remote_with`]
+/// and `trust`. Up to 65 such actors on one runtime can then be sent each other's references. Send a clone, because a reference that
+/// was sent does not keep the nodes running.
 ///
 /// # Panics
 /// Outside a tokio runtime.
@@ -64,7 +65,7 @@ pub async fn remote_with<A: DistributedActor<System = Node>>(
     let (server, client) = pair(&mut build).await;
     let local = server.spawn(actor);
     // An actor that has ended already needs nothing that keeps it. Its calls report its end.
-    let _ = server.retain(&local);
+    let _ = server.register("remote", &local);
     client.resolve(local.id()).expect("the client knows the server")
 }
 

@@ -60,7 +60,7 @@ pub use self::{
             peers::PeerInfo,
             refused::{RefusedConnection, RefusedReason},
             transports::DefaultTransport,
-            trust::operations_only_for,
+            trust::named,
         },
         streams::{
             publisher::{Publisher, SlowSubscriber},
@@ -94,13 +94,14 @@ pub mod __private {
     pub use crate::transport::bound::BoundSocket;
     pub use crate::{
         builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
+        extensions::gateway::error_text::text_for_stranger,
         extensions::inspect::overload::overloaded_by_type,
         extensions::services::replicas::counts::{ReplicaCounts, replicas_by_name},
         node::calls::{
             encoded::{ErrorJudge, ErrorReport},
             json::{GatewayForms, decode_base64},
         },
-        node::intercept::entry::LetIn,
+        node::intercept::{entry::LetIn, names::NameSource},
         transport::{
             connection::{Carries, Proven, TlsProxy},
             messages::next_message,

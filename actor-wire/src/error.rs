@@ -288,7 +288,10 @@ pub enum SystemError {
         name: Box<str>,
     },
     /// Nothing is known about the node: no address, no session. Not executed.
-    #[error("unknown node {node}: connect to its address first")]
+    #[error(
+        "unknown node {node}: connect to its address first; a node that passes a reference on has to `trust` both the \
+         actor's node and the receiver"
+    )]
     UnknownNode {
         /// The node's id.
         node: NodeId,

@@ -17,7 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, se
 
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold,
-    IdOf, Local, NodeId, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
+    IdOf, Local, NodeId, Protocol, ProtocolContext, Proxy, SystemError, Target, Terminated, Trial, WeakLocal,
     call::target::ReferenceOptions,
     cell::Counted,
     lifecycle::end_listeners::Ended,
@@ -26,6 +26,9 @@ use crate::{
 
 const UNREACHABLE: &str = "a reference to a standalone actor cannot be sent or stored, because no node serves that actor; \
                            spawn it with `Node::spawn`";
+const GUARDED: &str = "a reference with interceptors to an actor of this node cannot be registered, sent or stored, \
+                       because calls would go around them; guard the actor with `NodeBuilder::intercept`, and pass the \
+                       plain reference";
 
 /// A reference to an actor, on this node or another one.
 ///
@@ -127,6 +130,12 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     #[must_use]
     pub fn with_system(this: &Self, system: &A::System) -> Self {
         Self::from_target(this.target().with_system(system.clone()))
+    }
+
+    /// Fails if others who get this reference would reach an actor of this node without the reference's interceptors.
+    #[doc(hidden)]
+    pub fn refuse_if_guarded(this: &Self) -> Result<(), SystemError> {
+        if is_guarded(this) { Err(SystemError::Unauthorized { why: GUARDED.into() }) } else { Ok(()) }
     }
 
     /// Returns a reference that does not keep the actor alive.
@@ -236,6 +245,12 @@ impl<A: ?Sized + Callable, C: ?Sized> ActorRef<A, C> {
     pub(crate) fn target(&self) -> &Target<A> {
         self.methods.target()
     }
+}
+
+/// Returns `true` for a reference with interceptors whose own node serves its actor.
+fn is_guarded<A: ?Sized + Callable>(actor: &ActorRef<A>) -> bool {
+    actor.target().intercepting_options().is_some()
+        && actor.system().internals().is_some_and(|node| node.serves(actor.id()))
 }
 
 /// Asks a remote actor to stop with `request`.
@@ -364,6 +379,9 @@ impl<A: ?Sized + Callable> Serialize for ActorRef<A> {
             if self.system().settings().is_standalone && self.is_local() {
                 return Err(S::Error::custom(UNREACHABLE));
             }
+            if is_guarded(self) {
+                return Err(S::Error::custom(GUARDED));
+            }
             self.system().reference_encoded(id);
         }
         match &self.system().internals().and_then(|node| node.encoded_id(id)) {
@@ -383,7 +401,7 @@ impl<'de, A: ?Sized + Callable + 'static> Deserialize<'de> for ActorRef<A> {
             return Ok(Self::from_target(Target::inert(id, system)));
         }
         let system = match system.internals() {
-            Some(node) => node.for_reference(&mut id),
+            Some(node) => node.for_reference(&mut id).map_err(D::Error::custom)?,
             None => system,
         };
         Ok(match system.resolve::<A>(&id).unwrap_or_default() {

@@ -34,17 +34,23 @@ pub trait Internals<S: ActorSystem> {
     /// Returns what tells a guest's reference with this handle from others with the same id, if the id alone does not.
     fn origin(&self, id: &S::ActorId) -> Option<NodeId>;
 
-    /// Returns the handle for a reference that is decoded. Replaces a guest's alias in `id` by the guest's own node id,
-    /// and an id that a guest may not pass by one that no actor has.
-    fn for_reference(&self, id: &mut S::ActorId) -> S;
+    /// Returns the handle for a reference that is decoded. Replaces a guest's alias in `id` by the guest's own node id.
+    ///
+    /// # Errors
+    /// Fails with the reason if the sender may not pass this reference.
+    fn for_reference(&self, id: &mut S::ActorId) -> Result<S, String>;
 
     /// Returns the id to encode for a reference to a guest's actor. It has the guest's alias in place of its node id.
     /// Returns `None` if `id` is encoded unchanged.
     fn encoded_id(&self, id: &S::ActorId) -> Option<S::ActorId>;
 
     /// Returns the id to encode for a reference whose servers the program can change, and what keeps that id known. It stands for
-    /// the servers of this moment. Returns `None` for all other references.
+    /// the servers of this moment. A reference whose addresses have secrets gets such a copy for other nodes, without the
+    /// secrets. Returns `None` for all other references.
     fn fixed_copy(&self, id: &S::ActorId) -> Option<(S::ActorId, Hold)>;
+
+    /// Returns `true` if the id leads to an actor of this node, to an entity that it hosts, or to a service at its own address.
+    fn serves(&self, id: &S::ActorId) -> bool;
 
     /// Returns `true` if the node has stopped its actors because its last handle was dropped. Errors then say so.
     fn was_dropped(&self) -> bool;

@@ -143,7 +143,7 @@ impl NodePlan<'_> {
         loop {
             let faulty = Faulty::over(self.ground.transport(self.name));
             let faults = faulty.faults();
-            let builder = Node::builder().name(self.name).limits(self.limits.clone());
+            let builder = Node::builder().name(self.name).limits(self.limits.clone()).trust(|_| true);
             match build(builder.transport(faulty).listen(&address)).start().await {
                 Ok(node) => {
                     self.ground.faults.lock().unwrap().push(faults.clone());

@@ -51,6 +51,8 @@ impl Network {
 
     /// Starts one more node. It and the existing nodes know each other.
     ///
+    /// The nodes of a network trust each other, except for those that are built with `trust`, or whose listeners are all for `guests`.
+    ///
     /// A node becomes a guest when it dials a listener for guests. It and the others then forget the addresses of each other that they
     /// have not used, so it reaches no more than a real guest does.
     ///
@@ -108,7 +110,11 @@ impl Network {
             })
             .listen(format!("sim://{name}"));
         #[allow(clippy::panic, reason = "a test that cannot set its nodes up has failed")]
-        let node = build(builder).start().await.unwrap_or_else(|error| panic!("a node could not start: {error}"));
+        let node = build(builder)
+            .trust_by_default()
+            .start()
+            .await
+            .unwrap_or_else(|error| panic!("a node could not start: {error}"));
         let mut nodes = self.started_nodes();
         for other in &*nodes {
             let is_client = self.lock().clients.contains(&place(other));

@@ -26,7 +26,7 @@ use crate::{
     node::{
         Node,
         calls::{admission::Admission, error_policy::ErrorPolicy},
-        connect::{identity::PeerIdentity, refused::RefusedConnection},
+        connect::{identity::PeerIdentity, refused::RefusedConnection, trust::TrustRule},
         inner::NodeOptions,
         own_runtime::OwnRuntime,
         runtimes::WrapTask,
@@ -128,23 +128,30 @@ impl NodeBuilder {
         self
     }
 
-    /// Treats the peers of the listeners that were added so far as *guests*. Before the first listener, it applies to all.
+    /// Sets the hook that says which peers this node trusts. Every other peer is a *guest*, whichever side has dialed.
     ///
+    /// A trusted peer may do everything: call any actor by its id, start, stop, link and inspect actors, use all entities, join
+    /// the cluster, and name the user of its calls. [`admit`](Self::admit) and [`authorize`](Self::authorize) only take rights away.
+    ///
+    /// The hook is asked once for each connection, and must not block. If it panics, the peer is a guest. A certificate or the shared
+    /// secret only lets a peer in. The hook cannot accept a peer that has neither, on a transport with certificates. A peer that
+    /// other nodes relay is trusted if its last relay is.
+    ///
+    /// # Guests
     /// - A guest can call and watch only registered actors, and those whose references this node has sent to it. Any other id
-    ///   is answered like one that does not exist, also in a reference that the guest passes. A plain [`ActorId`] is not checked.
-    /// - It cannot stop, link, spawn or inspect actors, join the cluster, or make this node dial or relay. It reaches entities only
-    ///   of types with `Entities::open_to_guests`. [`admit`](Self::admit) and [`authorize`](Self::authorize) can restrict it further.
+    ///   is answered like one that does not exist. A call that passes another reference fails. A plain [`ActorId`] is not checked.
+    /// - It reaches entities only of types with `Entities::open_to_guests`, and cannot make this node dial or relay.
     /// - Its calls have no `post_id`. Their metadata `user` is the [user of its connection](crate::Accept::user), or is removed.
     /// - It keeps its references if it is back within [`Limits::reconnect_time_max`], and proves that it is the same guest.
     /// - Only this node calls a guest's actors, and a guest calls only this node's actors and entities. It can pass other references
     ///   back, except for services. A service that is sent to a guest tells it the service's addresses.
     ///
-    /// A listener that is added later is an ordinary one, such as the one for the members of a cluster. Each kind of peer is told
-    /// only its own addresses, but [`Node::address`] is the first listener's. [`Node::dismiss`] ends a guest's connection.
+    /// A server that this node has dialed is a guest with two differences. This node's calls carry their user and metadata to it.
+    /// And this node dials the addresses that it gives for services, and for nodes that are not known here.
     ///
-    /// # Limits
-    /// - A node that this one dials is not a guest on that connection. Two nodes with guests can still call each other: each dials
-    ///   a connection of its own, on which it is the other's guest. A callback is valid only on the connection that it came over.
+    /// # Rare cases
+    /// - Two nodes that do not trust each other can call each other. Each dials a connection of its own, and a callback is valid
+    ///   only on the connection that it came over.
     /// - This node reaches a guest by the references that it has passed, or by a [`lookup`](Node::lookup) or a
     ///   [`service`](Node::service) at its connection. A service that has other addresses, too, cannot send it references to
     ///   the actors of guests.
@@ -152,13 +159,45 @@ impl NodeBuilder {
     /// - While items of a guest's stream wait for their reader, the references that it drops still count for its limit.
     /// - For `exactly_once`, all guests without a user count as one user, and share their keys. So let them use random keys.
     ///
+    /// # Examples
     /// ```
-    /// # use actor_transport::Node;
-    /// let builder = Node::builder().listen("tcp://127.0.0.1:5301").guests().listen("unix:///run/shop/admin");
+    /// # use actor_transport::{Node, named};
+    /// let by_certificate = Node::builder().trust(named(["*.orders.internal", "admin"]));
+    /// let by_secret = Node::builder().trust(|peer| peer.shares_secret());
+    /// let by_unix_user = Node::builder().trust(|peer| peer.user_id() == Some(0));
+    /// let all = Node::builder().trust(|_| true);
     /// ```
     ///
     /// [`ActorId`]: actor_core::ActorId
-    #[doc(alias = "untrusted")]
+    #[doc(alias("trusted", "untrusted", "guest"))]
+    #[must_use]
+    pub fn trust(mut self, hook: impl Fn(&PeerIdentity) -> bool + Send + Sync + 'static) -> Self {
+        self.node.connector.trust = TrustRule::Hook(Box::new(hook));
+        self
+    }
+
+    /// Trusts all peers, unless the program has chosen, or all listeners are for guests. For the testkit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn trust_by_default(mut self) -> Self {
+        let has_only_guests = self.guest_listeners >= self.listen.len().max(1);
+        if !self.node.connector.trust.is_set() && !has_only_guests {
+            self.node.connector.trust = TrustRule::AllPeers;
+        }
+        self
+    }
+
+    /// Makes guests of the peers of the listeners that were added so far, whatever the hook [`trust`](Self::trust) says. Before the
+    /// first listener, it applies to all.
+    ///
+    /// Use it for the public listener of a node that trusts the peers of a later one, such as the members of its cluster. Each kind
+    /// of peer is told only its own addresses, but [`Node::address`] is the first listener's.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// let public = Node::builder().listen("tcp://127.0.0.1:5301").guests();
+    /// let builder = public.listen("unix:///run/shop/admin").trust(|_| true);
+    /// ```
     #[must_use]
     pub fn guests(mut self) -> Self {
         self.guest_listeners =
@@ -383,10 +422,10 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets a hook that decides what each peer may do.
+    /// Sets a hook that takes rights away from peers. It cannot give a guest those of a [trusted](Self::trust) peer.
     ///
     /// The usual way to write rules of your own is [`admit`](Self::admit), which also sees a call's credential. Use
-    /// this hook for `operations_only_for`, or to restrict `lookup` and `watch`.
+    /// this hook to restrict `lookup` and `watch`.
     ///
     /// The node calls the hook for each call and cast of a peer. If it returns `false`, the call fails with
     /// [`SystemError::Unauthorized`], and its arguments are not decoded. The hook runs on the task that serves the
@@ -413,15 +452,12 @@ impl NodeBuilder {
     /// | `distributed_actor::Node::snapshot` | list the actors, entities, connections, problems and latest failures of this node |
     /// | `distributed_actor::Node::inspect` | see the calls, links and failures of one actor |
     ///
-    /// [`operations_only_for`](crate::operations_only_for) is a ready-made hook. In your own, list what you allow.
-    /// A hook that only excludes an actor's methods still lets peers stop that actor.
-    ///
-    /// Without a hook, peers may do everything, except for peers without a certificate on a transport that uses
-    /// certificates: they may call methods, look up names and watch actors.
+    /// Guests have only `lookup` and `watch`. List what you allow: a hook that only excludes an actor's methods still lets
+    /// trusted peers stop that actor.
     ///
     /// ```
-    /// # use actor_transport::{Node, operations_only_for};
-    /// let builder = Node::builder().authorize(operations_only_for(["*.shop.internal"]));
+    /// # use actor_transport::Node;
+    /// let builder = Node::builder().authorize(|peer, _method| peer.proven_name().is_some());
     /// ```
     #[must_use]
     pub fn authorize(mut self, hook: impl Fn(&PeerIdentity, &MethodInfo) -> bool + Send + Sync + 'static) -> Self {
@@ -450,8 +486,7 @@ impl NodeBuilder {
     ///
     /// ```
     /// # use actor_transport::Node;
-    /// // Without `guests()`, a client could claim any user in its call of `log_in`.
-    /// let builder = Node::builder().guests().admit(|call| match call.credential() {
+    /// let builder = Node::builder().admit(|call| match call.credential() {
     ///     Some("a long random token") => Ok(call.user("admin")),
     ///     _ if call.method().method() == "log_in" => Ok(call),
     ///     _ => Err("log in first"),
@@ -476,8 +511,8 @@ impl NodeBuilder {
     /// - A stream passes once, with its call. A subscription to a live value passes when it begins. If it comes from another
     ///   node, each of its reads passes, too.
     /// - The calls of a gateway have their bearer token as their credential. That token does not leave this node.
-    /// - Calls within this node, timers, posts and the node's operations do not pass. **So add [`guests`](Self::guests)** if
-    ///   strangers can connect. Otherwise they could stop actors, and export entities.
+    /// - Calls within this node, timers, posts and the node's operations do not pass. Only [trusted](Self::trust) peers have
+    ///   posts and operations.
     /// - The calls that members of a cluster make for each other have no token. Let them in by their
     ///   [`peer`](actor_core::Intercepted::peer).
     ///
@@ -505,7 +540,7 @@ impl NodeBuilder {
     /// Both sides of each connection must prove that they know the secret before anything else about them is checked.
     /// The secret itself is never sent. Use 32 random bytes, not a password.
     ///
-    /// The secret proves that a node belongs to the cluster. It encrypts nothing. If others can reach the connection,
+    /// The secret lets a peer in, and [`trust`](Self::trust) can accept it for that. It encrypts nothing. If others can reach the connection,
     /// use a transport with encryption; the proof is then bound to the encrypted connection.
     ///
     /// Needs the feature `shared-secret`.
@@ -544,6 +579,8 @@ impl NodeBuilder {
     ///
     /// Can be called several times, and takes the first 1,024 contacts each time. With an empty list or `None`, the
     /// node is the first of its cluster.
+    ///
+    /// The members must [`trust`](Self::trust) each other. A node without that hook does not start.
     ///
     /// The node must [`listen`](Self::listen) on an address that the other members can reach, or
     /// [`advertise`](Self::advertise) one. `0.0.0.0` is not such an address. The node does not start if a contact can

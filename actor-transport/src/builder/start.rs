@@ -37,7 +37,8 @@ impl NodeBuilder {
     /// - [`SystemError::BadAddress`] if an advertised address is `0.0.0.0`, or has the scheme of no listener.
     /// - [`SystemError::BadLimits`] if the limits contradict each other, or if the cluster's name or labels have an
     ///   invalid length.
-    /// - [`SystemError::Unauthorized`] if the node's name is not in the certificates that it shows.
+    /// - [`SystemError::Unauthorized`] if the node's name is not in the certificates that it shows, or if it joins a cluster
+    ///   without [`trust`](Self::trust).
     ///
     /// # Panics
     /// Panics outside a tokio runtime.
@@ -77,7 +78,8 @@ impl NodeBuilder {
         let (name, proven) = transports.name_in_certificates(mem::take(&mut self.node.name), advertised.addresses())?;
         self.node.name = name;
         let has_ordinary_listener = listen.len() > self.guest_listeners;
-        let joined = mem::take(&mut self.joining).prepare(has_ordinary_listener, &transports)?;
+        let has_trust = self.node.connector.trust.is_set();
+        let joined = mem::take(&mut self.joining).prepare(has_ordinary_listener, has_trust, &transports)?;
         #[cfg(target_family = "wasm")]
         let (own_runtime, listeners) = match listen.first() {
             None => (None, <[Box<dyn crate::Listener>; 0]>::default()),
@@ -99,7 +101,14 @@ impl NodeBuilder {
         let announced = advertised.announced(&bound)?;
         // The listeners for guests come first, and so do their addresses.
         let guest_addresses = announced.partition_point(|(place, _)| is_for_guests(*place));
-        let addresses: Vec<_> = announced.into_iter().map(|(_, address)| address).collect();
+        let addresses: Vec<_> = announced.iter().map(|(_, address)| address.clone()).collect();
+        let mut shown_to_trusted = Vec::new();
+        if has_trust {
+            for (place, address) in &announced[guest_addresses..] {
+                let is_advertised = advertised.replaces(&bound[*place], &bound);
+                shown_to_trusted.push(if is_advertised { address.clone() } else { address.without_secrets() });
+            }
+        }
         if joined.is_some() && addresses.len() == guest_addresses {
             let why =
                 "the advertised address stands for the listener for guests; `advertise` one for the members after it";
@@ -112,7 +121,8 @@ impl NodeBuilder {
         runtimes.timers = self.timers;
         node.settings = within_limits(node.settings.on_one_runtime(), &node.limits);
         let membership = joined.as_ref().map(|joined| joined.membership.clone());
-        let cluster = ClusterState::new(id, node.name.clone(), addresses[guest_addresses..].to_vec(), joined);
+        let cluster = ClusterState::new(id, node.name.clone(), shown_to_trusted.clone(), joined);
+        node.connector.shown_to_trusted = shown_to_trusted;
         node.connector.guest_addresses = guest_addresses;
         node.connector.transports = transports;
         node.connector.service_names = Some(cluster.service_names());
@@ -124,8 +134,11 @@ impl NodeBuilder {
             ClusterState::of(&inner).start(&inner, membership);
         }
         for (place, listener) in listeners.into_iter().enumerate() {
-            let standing = if is_for_guests(place) { Standing::Guest } else { Standing::Trusted };
-            accept::listen(&inner, listener, standing);
+            let standing = if is_for_guests(place) { Standing::Guest } else { Standing::ByRule };
+            // A guest learns of its own listener, and the listeners that are only for guests count as one.
+            let is_shown = |other| other == place || (is_for_guests(place) && is_for_guests(other));
+            let shown = announced.iter().filter(|(other, _)| is_shown(*other));
+            accept::listen(&inner, listener, standing, shown.map(|(_, address)| address.without_secrets()).collect());
         }
         #[cfg(feature = "entities")]
         if let Err(error) = crate::extensions::entities::placement::check_stores(&inner).await {

@@ -62,7 +62,7 @@ pub(crate) trait Extension: Any + Send + Sync {
         None
     }
 
-    /// Called when a link has got its connection, unless the peer is a guest.
+    /// Called when a link has got its connection, unless the peer has come as a guest.
     fn peer_connected(&self, link: &PeerLink) {}
 
     /// Returns `true` if the extension loses something with this link, even while it is idle. It is then pinged more often.
@@ -70,7 +70,7 @@ pub(crate) trait Extension: Any + Send + Sync {
         false
     }
 
-    /// Called when a link has closed, with or without a connection, unless the peer is a guest.
+    /// Called when a link has closed, with or without a connection, unless the peer has come as a guest.
     fn peer_lost(&self, link: &PeerLink, why: &CloseReason) {}
 
     /// Handles an *introduction*, by which a peer normally reports the addresses of a node. Returns `true` if it names
@@ -85,6 +85,11 @@ pub(crate) trait Extension: Any + Send + Sync {
     /// Finds the method that a peer calls, for an instance number that no actor has.
     fn method(&self, inner: &Arc<Inner>, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
         None
+    }
+
+    /// Checks that a peer without trust may call this method of an entity.
+    fn check_guest_call(&self, inner: &Inner, entity: &AnyLocal<Node>, method: &MethodInfo) -> Result<(), SystemError> {
+        Ok(())
     }
 
     /// Returns `true` for a request of a peer that is served although the node is shutting down.
@@ -129,9 +134,19 @@ pub(crate) trait Route: Send + Sync {
         None
     }
 
-    /// Returns the id that is encoded in place of one that only this node understands, and what keeps that known.
+    /// Returns the id that is encoded in place of one that only this node understands or may know, and what keeps that known.
     fn fixed_copy(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<(ActorId, Hold)> {
         None
+    }
+
+    /// Returns `true` if this node may serve the id's requests itself.
+    fn is_served_here(&self, inner: &Inner, id: &ActorId) -> bool {
+        false
+    }
+
+    /// Returns `true` if the id's requests do not leave this node at present.
+    fn stays_here(&self, inner: &Inner, id: &ActorId) -> bool {
+        false
     }
 
     /// Returns the name or the key that interceptors see of the id.
@@ -147,6 +162,11 @@ pub(crate) trait Route: Send + Sync {
     /// Takes the route's own references out of those of an outgoing message, before the node lends the rest. The route
     /// may describe them in `names`, which is appended to the message.
     fn send_references(&self, references: &mut Vec<Passed>, names: &mut EntityNames) {}
+
+    /// Returns `true` if the id leads to an actor of this node or of its cluster.
+    fn is_own(&self, inner: &Inner, id: &ActorId) -> bool {
+        id.node() == inner.id
+    }
 
     /// Returns `true` if a guest may pass this id, which belongs to no node.
     fn is_open_to_guests(&self, id: &ActorId) -> bool {

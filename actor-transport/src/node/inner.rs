@@ -15,18 +15,22 @@ use actor_core::{
     __intercept::Interceptors, ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, LogLimit, NodeId,
     OnceNumbers, Permit, Settings, Statistics, SystemError, catch_panic,
 };
-use actor_wire::{OnDrop, compression::Compression};
+use actor_wire::{OnDrop, compression::Compression, conceal_addresses_if};
 use tokio::sync::{Notify, oneshot};
 
 use super::{
     HandleRole, Inner, Node, NodeStage, OnDeadLetter,
     actors::{kept::KeptActors, lent::LentActors, table::Actors},
     calls::{
-        admission::Admit, error_policy::ErrorPolicy, failures::FailureLog, passing::is_noting, reply_room::ReplyLengths,
+        admission::Admit,
+        error_policy::ErrorPolicy,
+        failures::FailureLog,
+        passing::{is_for_stranger, is_noting},
+        reply_room::ReplyLengths,
     },
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     extension::Extensions,
-    guests::{Guest, Guests},
+    guests::Guests,
     intercept::Intercepting,
     link::memory::Memory,
     own_logins::OwnLogins,
@@ -72,6 +76,7 @@ impl Inner {
             on_dead_letter,
             connector,
         } = options;
+        conceal_addresses_if(is_for_stranger);
         let kept = Arc::<KeptActors>::default();
         Arc::new(Self {
             inbound: Memory::new(limits.inbound_bytes_per_node_max),
@@ -101,6 +106,7 @@ impl Inner {
             closed: Notify::new(),
             parting: tokio::sync::Mutex::default(),
             was_dropped: AtomicBool::new(false),
+            has_secret_addresses: AtomicBool::new(false),
             sentinel: OnceLock::new(),
             links_made: AtomicU64::new(0),
             // Call numbers have 64 bits and count up from a start that comes from the node's random id.
@@ -204,20 +210,19 @@ impl Inner {
         self.decode_context_for(None)
     }
 
-    /// Returns the context for references in the data of a guest, or of any other sender.
-    pub(crate) fn decode_context_for(self: &Arc<Self>, guest: Option<Arc<Guest>>) -> DecodeContext {
+    /// Returns the context for references in the data of a sender whose references `role` checks.
+    pub(super) fn decode_context_for(self: &Arc<Self>, role: Option<HandleRole>) -> DecodeContext {
         let mut limits = DecodeLimits::default();
         limits.depth_max = self.limits.decode_depth_max;
         limits.heap_base_bytes = self.limits.decode_heap_base_bytes;
         limits.heap_per_message_byte = self.limits.decode_heap_per_message_byte;
-        let decoding = Node::with_role(self.clone(), guest.map(HandleRole::ReadsGuest));
+        let decoding = Node::with_role(self.clone(), role);
         DecodeContext::new(decoding).with_limits(limits)
     }
 
-    /// Returns the addresses at which guests connect, or those for all other peers.
-    pub(crate) fn addresses_for(&self, is_guest: bool) -> &[Address] {
-        let (of_guests, others) = self.addresses.split_at(self.connector.guest_addresses);
-        if is_guest { of_guests } else { others }
+    /// Returns `true` if a server that took over this id would get the calls or the references of a trusted node.
+    pub(crate) fn relies_on(&self, node: NodeId) -> bool {
+        self.peers.is_member(node) || (self.peers.is_trusted(node) && (self.lent.has(node) || self.held.has_at(node)))
     }
 
     /// Returns what this node says about itself in a handshake. `expected` is the node that it wants to reach, if
@@ -225,8 +230,9 @@ impl Inner {
     pub(crate) fn hello(&self, expected: Option<NodeId>) -> HelloConfig {
         let mut hello = HelloConfig::new(self.id, self.limits.clone());
         hello.name.clone_from(&self.name);
-        let is_guest = false;
-        hello.addresses = self.addresses_for(is_guest).iter().map(Address::to_string).collect();
+        // A dialer does not know yet whether it will trust the peer. `PeerLink::attach` sends the other addresses.
+        let plain = self.connector.shown_to_trusted.iter().filter(|address| address.without_secrets() == **address);
+        hello.addresses = plain.map(Address::to_string).collect();
         hello.cluster.clone_from(&self.connector.cluster_name);
         hello.features = feature::of(&self.limits);
         hello.expected = expected;
@@ -320,6 +326,15 @@ impl Inner {
             return Err(error);
         }
         Ok(())
+    }
+
+    /// Returns `true` if the requests for this id do not leave this node at present.
+    #[cold]
+    pub(crate) fn stays_here(&self, id: &ActorId) -> bool {
+        match self.extensions.route(id) {
+            Some(route) => route.stays_here(self, id),
+            None => id.node() == self.id,
+        }
     }
 
     /// Returns the error for a reference that is not of its actor's type.

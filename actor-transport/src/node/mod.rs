@@ -108,6 +108,8 @@ enum HandleRole {
     Guards(#[allow(dead_code, reason = "it is there to be dropped")] CloseGuard),
     /// It decodes the references that this guest sends, and checks that the guest may pass them.
     ReadsGuest(Arc<Guest>),
+    /// It decodes the references that a node sends on this link, and checks them unless that node is trusted.
+    ReadsNode(Weak<PeerLink>),
     /// It belongs to a reference to an actor of this guest.
     CallsGuest(Arc<Guest>),
     /// It belongs to a reference that equals those of this guest, but does not lead to it.
@@ -163,6 +165,8 @@ pub(crate) struct Inner {
     parting: tokio::sync::Mutex<()>,
     /// `true` if the node has closed because its last handle was dropped.
     was_dropped: AtomicBool,
+    /// `true` once a service has had an address with a login or a query. Only then does it matter whether a message stays here.
+    pub(crate) has_secret_addresses: AtomicBool,
     /// An idle task that ends with the node or its runtime. tokio reports the end of a runtime only by dropping its tasks.
     sentinel: OnceLock<AbortHandle>,
     /// The number of links that the node has made.
@@ -201,8 +205,10 @@ pub(crate) struct PeerLink {
     /// Higher than that of each earlier link of the node, and never 0.
     number: u64,
     peer: NodeId,
-    /// Set if the peer is a guest.
+    /// Set if the peer has dialed this node, and is not trusted.
     pub(crate) guest: Option<Arc<Guest>>,
+    /// `false` until there is a connection.
+    is_trusted: AtomicBool,
     session_order: SessionOrder,
     /// No request in the link has an older stamp: see `own_logins/mod.rs`.
     oldest_stamp: AtomicU64,

@@ -7,10 +7,9 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, EncodeBuffer,
-    Ending, EntityNames, Header, Hold, Internals, LinkSignal, Local, MethodInfo, MethodTypes, NodeId, OnceNumbers,
-    OnceReply, Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal,
-    typed_result,
+    ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, Ending,
+    EntityNames, Header, Hold, Internals, LinkSignal, Local, MethodInfo, MethodTypes, NodeId, OnceNumbers, OnceReply,
+    Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
 };
 use actor_wire::Instant;
 
@@ -22,7 +21,7 @@ use super::{
         arguments::{NodeDecoder, NodeEncoder},
         encoded_reply::EncodedReply,
         failures::OwnCall,
-        passing::{for_guest, is_noting, note},
+        passing::{Audience, is_noting, note},
         reply::NodeReply,
         request::Request,
     },
@@ -81,8 +80,10 @@ impl ActorSystem for Node {
 
     #[inline]
     fn make_invocation_encoder_for(&self, target: &ActorId, _: &'static MethodInfo) -> NodeEncoder {
-        let references = self.guest_behind(target).map(for_guest);
-        NodeEncoder { references, body: EncodeBuffer::default(), failed: None }
+        let stays_here = self.inner.has_secret_addresses.load(Ordering::Relaxed) && self.inner.stays_here(target);
+        let audience =
+            if stays_here { Some(Audience::ThisNode) } else { self.guest_behind(target).map(Audience::Guest) };
+        NodeEncoder { audience: audience.map(Box::new), ..NodeEncoder::default() }
     }
 
     fn remote_call<R: Reply<Postcard>>(
@@ -241,7 +242,7 @@ impl Internals<Self> for Node {
         self.origin_of(id)
     }
 
-    fn for_reference(&self, id: &mut ActorId) -> Self {
+    fn for_reference(&self, id: &mut ActorId) -> Result<Self, String> {
         self.handle_for(id)
     }
 
@@ -251,6 +252,13 @@ impl Internals<Self> for Node {
 
     fn fixed_copy(&self, id: &ActorId) -> Option<(ActorId, Hold)> {
         self.inner.extensions.route(id)?.fixed_copy(&self.inner, id)
+    }
+
+    fn serves(&self, id: &ActorId) -> bool {
+        match self.inner.extensions.route(id) {
+            Some(route) => route.is_served_here(&self.inner, id),
+            None => id.node() == self.inner.id,
+        }
     }
 
     fn was_dropped(&self) -> bool {

@@ -15,8 +15,8 @@ pub enum Proof {
     Relayed {
         /// The node at the other end.
         node: NodeId,
-        /// `true` if the relaying nodes use certificates.
-        has_certificates: bool,
+        /// `true` if this node trusts the relay that it is connected to.
+        is_relay_trusted: bool,
     },
     /// The transport asks for certificates but accepts peers without one, and this peer has shown none. Or the peer is a
     /// server behind a proxy that ends TLS.

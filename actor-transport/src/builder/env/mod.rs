@@ -14,7 +14,11 @@ use super::NodeBuilder;
 use crate::{
     Address,
     extensions::cluster::DefaultMembership,
-    node::connect::{announced::Advertised, transports::Transports},
+    node::connect::{
+        announced::Advertised,
+        transports::Transports,
+        trust::{TrustRule, named},
+    },
     protocol::CLUSTER_NAME_LENGTH_MAX,
 };
 
@@ -41,6 +45,7 @@ impl NodeBuilder {
     /// | `TLS_CA`, `TLS_CRL` | PEM or DER files with the trusted authorities and their revocation lists |
     /// | `TLS_SPIFFE_IDS` | the SPIFFE IDs or trust domains of the servers that the node accepts at any host |
     /// | `SECRET_FILE` | a file with the shared secret: 32 bytes, raw, in hexadecimal or in base64 |
+    /// | `TRUST` | the peers to [`trust`](Self::trust): names in certificates, `secret` for those with the shared secret, or `all` |
     /// | `TRUSTED_PROXIES` | the IP addresses of [trusted proxies](Self::trusted_proxy) |
     /// | `CALL_TIMEOUT`, `DRAIN_TIME` | the default timeout of calls, and the time for calls at shutdown: `500ms`, `10s`, `2m` |
     /// | `DANGER_ALLOW_PLAINTEXT` | `true` for [`danger_allow_plaintext`](Self::danger_allow_plaintext) |
@@ -52,7 +57,7 @@ impl NodeBuilder {
     /// of `NAME`, of `CLUSTER_NAME` and within a label, as in `zone="a"`, stay part of the value, with a warning.
     ///
     /// A variable replaces what the builder has, so set defaults and your own transports before this call. With the
-    /// feature `cluster`, a node that has `LISTEN` and no contacts is the first member of its cluster, unless it
+    /// feature `cluster`, a node that has `LISTEN`, trust and no contacts is the first member of its cluster, unless it
     /// listens on `0.0.0.0` and advertises nothing. `LISTEN` keeps the listeners for [guests](Self::guests). If there are no others,
     /// it replaces those, and is for guests, too.
     ///
@@ -105,6 +110,7 @@ impl NodeBuilder {
         }
         self.read_settings(variables)?;
         self.read_certificates(variables)?;
+        self.read_trust(variables)?;
         let transports = Transports::new(self.transports.clone());
         if let Some(name) = variables.text(Variable::Name) {
             let checked = transports.name_in_certificates(name.into(), &[]);
@@ -193,6 +199,35 @@ impl NodeBuilder {
             })?;
             self.transports.push(transport);
         }
+        Ok(())
+    }
+
+    /// Applies `TRUST`, and checks that a peer can prove what it asks for.
+    fn read_trust(&mut self, variables: &Variables) -> Result<(), EnvError> {
+        let Some(mut names) = variables.list(Variable::Trust, values::trusted)? else { return Ok(()) };
+        let mut take = |keyword: &str| names.extract_if(.., |name| name.eq_ignore_ascii_case(keyword)).count() > 0;
+        let has_all = take("all");
+        let has_secret = take("secret");
+        if has_secret && self.node.connector.shared_secret.is_none() {
+            return Err(variables.missing(Variable::SecretFile, Variable::Trust));
+        }
+        // The default transports have no certificates.
+        if let Some(name) = names.first()
+            && self.transports.is_empty()
+        {
+            let why = format!(
+                "`{}` is neither `all` nor `secret`, and only certificates prove a name, which need {}",
+                name.escape_debug(),
+                variables.name(Variable::TlsCa)
+            );
+            return Err(variables.error(Variable::Trust, why));
+        }
+        let is_named = named(names);
+        self.node.connector.trust = if has_all {
+            TrustRule::AllPeers
+        } else {
+            TrustRule::Hook(Box::new(move |peer| (has_secret && peer.shares_secret()) || is_named(peer)))
+        };
         Ok(())
     }
 

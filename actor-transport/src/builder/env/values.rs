@@ -54,6 +54,18 @@ pub(super) fn ip_address(text: &str) -> Result<IpAddr, String> {
     text.parse().map(|ip: IpAddr| ip.to_canonical()).map_err(|_| expected("an IP address", text))
 }
 
+/// Parses an item of `TRUST`. A star by itself would stand for the names with one label, which is hardly ever meant.
+pub(super) fn trusted(text: &str) -> Result<String, String> {
+    let is_name = text != "*"
+        && !text.is_empty()
+        && !text.contains(|letter: char| letter.is_whitespace() || "\"';".contains(letter));
+    if is_name {
+        Ok(text.into())
+    } else {
+        Err(expected("`all`, `secret` or names in certificates, separated by commas", text))
+    }
+}
+
 pub(super) fn label(text: &str) -> Result<(String, String), String> {
     let label = text.split_once('=').filter(|(key, _)| !key.trim().is_empty());
     label.map(|(key, value)| (key.trim().into(), value.trim().into())).ok_or_else(|| expected("`key=value`", text))

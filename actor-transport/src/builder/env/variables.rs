@@ -54,6 +54,7 @@ variables! {
     TlsCrl = "TLS_CRL",
     TlsSpiffeIds = "TLS_SPIFFE_IDS",
     SecretFile = "SECRET_FILE",
+    Trust = "TRUST",
     TrustedProxies = "TRUSTED_PROXIES",
     CallTimeout = "CALL_TIMEOUT",
     DrainTime = "DRAIN_TIME",

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actor_core::{BoxFuture, NodeId, SystemError};
+use actor_core::{BoxFuture, NodeId, OneLine, SystemError};
 use actor_wire::now;
 use bytes::Bytes;
 
@@ -15,7 +15,7 @@ use crate::{
     extensions::readiness::reports::is_about_readiness,
     node::{
         Inner, PeerLink,
-        calls::operation::Permission,
+        calls::operation::{Handler, Needs, Operation, Permission},
         connect::transports::Transports,
         extension::{Extension, ShutdownStep},
     },
@@ -25,8 +25,8 @@ use crate::{
 /// Maximum length of all labels of a node together, in bytes. Labels are part of messages that must be short.
 const LABEL_BYTES_MAX: usize = 1024;
 
-/// Lets a peer take part in the cluster.
-static GOSSIP: Permission = Permission::new("distributed_actor::Node::gossip");
+/// Its permission lets a peer take part in the cluster. Gossip has no replies, so a node asks this to learn of a refusal.
+static GOSSIP: Operation<(), ()> = Operation::new(Permission::new("distributed_actor::Node::gossip"), Needs::Nothing);
 
 /// The cluster settings of a builder.
 #[derive(Default)]
@@ -51,9 +51,14 @@ pub(crate) struct Joined {
 
 impl Joining {
     /// Checks the settings. Returns `None` if the node joins no cluster.
-    pub(crate) fn prepare(mut self, listens: bool, transports: &Transports) -> Result<Option<Joined>, SystemError> {
+    pub(crate) fn prepare(
+        mut self,
+        listens: bool,
+        has_trust: bool,
+        transports: &Transports,
+    ) -> Result<Option<Joined>, SystemError> {
         let Some(contacts) = self.contacts.take() else { return Ok(None) };
-        if self.is_optional && !listens && contacts.is_empty() && self.discoveries.is_empty() {
+        if self.is_optional && !(listens && has_trust) && contacts.is_empty() && self.discoveries.is_empty() {
             return Ok(None);
         }
         self.check_labels()?;
@@ -74,6 +79,10 @@ impl Joining {
         for contact in &contacts {
             transports.serving(contact)?;
             refuse_unspecified(contact, "no node can be reached at this address; use one on which a member listens")?;
+        }
+        if !has_trust {
+            let why = "the members of a cluster have to trust each other: call `NodeBuilder::trust`, or set the variable `TRUST` of `from_env`";
+            return Err(SystemError::Unauthorized { why: why.into() });
         }
         let labels = self.labels;
         let discoveries = self.discoveries;
@@ -130,7 +139,32 @@ impl ClusterState {
     }
 }
 
+/// Checks that this node and a contact accept each other as members.
+pub(super) async fn check_contact(link: &Arc<PeerLink>) -> Result<(), SystemError> {
+    check_member(link)?;
+    match GOSSIP.ask(link, &()).await {
+        Err(refusal @ SystemError::Unauthorized { .. }) => Err(refusal),
+        // The membership deals with a contact that is slow or gone.
+        _ => Ok(()),
+    }
+}
+
+/// Checks that a peer may take part in the cluster, and logs a refusal.
+fn check_member(link: &PeerLink) -> Result<(), SystemError> {
+    GOSSIP.permission.check(link).inspect_err(|refusal| {
+        if let Some(line) = link.inner.connector.lines.admit(GOSSIP.name()) {
+            let remote = OneLine(link.identity.get().map_or("", |peer| peer.remote()));
+            let why = OneLine(refusal);
+            tracing::warn!(peer = %link.peer(), %remote, %why, skipped = line.skipped, "refused a node as a member of the cluster");
+        }
+    })
+}
+
 impl Extension for ClusterState {
+    fn operations(&self) -> Vec<Handler> {
+        vec![GOSSIP.handler(|link, (), reply| reply.send(check_member(link)))]
+    }
+
     fn peer_connected(&self, link: &PeerLink) {
         self.queue.connection(link.peer(), None);
     }
@@ -144,8 +178,7 @@ impl Extension for ClusterState {
     }
 
     fn system_message(&self, link: &PeerLink, payload: &Bytes) {
-        // The message of a peer that may not take part in the cluster is dropped, without an answer.
-        if !is_about_readiness(payload) && GOSSIP.check(link).is_ok() {
+        if !is_about_readiness(payload) && check_member(link).is_ok() {
             self.queue.message(link.peer(), payload.clone(), &link.inner.limits);
         }
     }
@@ -204,7 +237,7 @@ mod tests {
             super::Joined::check_listen(&somewhere.parse().unwrap()).unwrap();
         }
         let builder = Node::builder().membership(Idle).join(none).label("long", "l".repeat(2000));
-        let error = builder.joining.prepare(true, &Default::default()).map(drop).unwrap_err();
+        let error = builder.joining.prepare(true, true, &Default::default()).map(drop).unwrap_err();
         assert!(matches!(error, SystemError::BadLimits { .. }), "{error}");
     }
 }

@@ -9,6 +9,7 @@ use super::{
     News,
     board::ProblemSource,
     discovery::Discovery,
+    join::check_contact,
     member::Member,
     state::{ClusterState, board},
 };
@@ -105,9 +106,12 @@ impl Host {
     /// Connects to the node at an address, and returns its id.
     ///
     /// # Errors
-    /// See [`Node::connect`](crate::Node::connect).
+    /// Those of [`Node::connect`](crate::Node::connect), and `Unauthorized` if one of the two nodes refuses the other as a member.
     pub async fn connect(&self, address: &Address) -> Result<NodeId, SystemError> {
-        let connected = self.inner.link_at(address).await.map(|link| link.peer());
+        let connected = match self.inner.link_at(address).await {
+            Ok(link) => check_contact(&link).await.map(|()| link.peer()),
+            Err(error) => Err(error),
+        };
         board(&self.inner).attempts.connected(address, connected.clone().map(drop));
         connected
     }
@@ -156,6 +160,12 @@ impl Host {
     /// first call has an effect.
     pub fn lend(&self, thing: Arc<dyn Any + Send + Sync>) {
         let _ = board(&self.inner).lent.set(thing);
+    }
+
+    /// Lets the node's interceptors know the names of a source, as long as that lives. For `actor-cluster`.
+    #[doc(hidden)]
+    pub fn add_names(&self, source: std::sync::Weak<dyn crate::__private::NameSource>) {
+        self.inner.intercepting.name_sources.add(source);
     }
 
     /// Adds the messages that `source` returns to the node's [health](crate::Node::health). For `actor-cluster`.

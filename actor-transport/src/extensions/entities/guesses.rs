@@ -155,7 +155,7 @@ pub(super) fn is_final(error: &SystemError) -> bool {
 
 /// Returns the peers that may know of entities: first the connected ones, and then by id.
 pub(super) fn peers_to_ask(inner: &Inner) -> Vec<PeerInfo> {
-    let mut peers = inner.trusted_peers();
+    let mut peers = inner.peers_to_ask();
     peers.sort_by_key(|peer| (!peer.connected, peer.id));
     peers
 }

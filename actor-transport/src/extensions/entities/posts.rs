@@ -66,7 +66,6 @@ impl EntitySystem for Node {
     fn stored_arguments(&self, NodeEncoder { body, references, failed, .. }: NodeEncoder) -> Result<Bytes, Box<str>> {
         let passing = references.iter().flatten().find_map(|passed| match passed {
             Passed::Actor { id, .. } if id.is_entity() => None,
-            Passed::ForGuest(_) => None,
             Passed::Actor { .. } => Some("a reference to an ordinary actor"),
             Passed::Departing(_) | Passed::Arriving(_) => Some("a stream"),
         });

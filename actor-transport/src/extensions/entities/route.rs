@@ -87,12 +87,25 @@ impl Route for Entities {
         self.id_of(id.node()).map(|id| table_name(&id))
     }
 
+    fn is_served_here(&self, _: &Inner, id: &ActorId) -> bool {
+        self.id_of(id.node()).is_some_and(|entity| self.host(entity.kind()).is_some())
+    }
+
+    fn stays_here(&self, inner: &Inner, id: &ActorId) -> bool {
+        self.id_of(id.node()).is_some_and(|entity| owner_of(inner, &entity) == Some(inner.id))
+    }
+
     fn name_of(&self, id: &ActorId) -> TargetName {
-        TargetName { name: None, key: self.id_of(id.node()).map(|entity| entity.key().into()) }
+        TargetName { names: Vec::new(), key: self.id_of(id.node()).map(|entity| entity.key().into()) }
     }
 
     fn send_references(&self, references: &mut Vec<Passed>, names: &mut EntityNames) {
         name_entities(references, names);
+    }
+
+    fn is_own(&self, inner: &Inner, id: &ActorId) -> bool {
+        let is_hosted = |entity: EntityId| self.host(entity.kind()).is_some() || owner_of(inner, &entity).is_some();
+        self.id_of(id.node()).is_some_and(is_hosted)
     }
 
     fn is_open_to_guests(&self, id: &ActorId) -> bool {

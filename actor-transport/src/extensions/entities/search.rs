@@ -312,7 +312,7 @@ impl Drop for Whereabouts {
 fn out_of_reach(id: &EntityId) -> SystemError {
     let why = format!(
         "{id} runs on another member of the cluster, and a guest reaches only the nodes that it has connected to; \
-         call the entity through an actor of the server"
+         call the entity through an actor of the server, or set `NodeBuilder::trust` on the members"
     );
     SystemError::Unauthorized { why: why.into() }
 }

@@ -53,9 +53,8 @@ pub(crate) async fn connect(inner: &Arc<Inner>, relay: NodeId, to: NodeId) -> Re
 
 /// Relays a packet, or processes it if this node is the last on its route.
 pub(super) fn relay(link: &Arc<PeerLink>, Relayed(packet, rest): Relayed, reply: Responder<Hops>) {
-    // A tunnel that ends here would make its peer trusted. So an untrusted peer gets only the result of the permission
-    // check.
-    if !link.is_trusted() {
+    // A server that this node has dialed may still bring the answers for a tunnel that this node has opened.
+    if link.guest.is_some() {
         return reply.send(RELAY.permission.check(link).map(|()| Hops(None)));
     }
     match packet {
@@ -71,7 +70,7 @@ pub(super) fn relay(link: &Arc<PeerLink>, Relayed(packet, rest): Relayed, reply:
                 return reply.send(Err(RELAY.bad_arguments(&"the packet has left its route")));
             }
             let Some(&node) = position.and_then(|position| route.get(position + 1)) else {
-                return Tunnels::of(&link.inner).receive(&route, tunnel, rest, reply);
+                return Tunnels::of(&link.inner).receive(link.peer(), &route, tunnel, rest, reply);
             };
             let next = || direct(&link.inner, node).ok_or(SystemError::UnknownNode { node });
             match RELAY.permission.check(link).and_then(|()| next()) {
@@ -128,6 +127,10 @@ fn find_way(
 
 /// Opens this node's end of a tunnel that another node has asked for, and accepts a session over it.
 fn accept_tunnel(link: &Arc<PeerLink>, route: Vec<NodeId>, number: u64, reply: Responder<Hops>) {
+    // The peer at the other end would be a guest that was given nothing.
+    if !link.is_trusted() {
+        return reply.send(RELAY.permission.check(link).map(|()| Hops(None)));
+    }
     // A peer that holds no reference from this node has none to pass on, so no node has a reason to connect through
     // it.
     if !link.inner.lent.has(link.peer()) {

@@ -59,8 +59,8 @@ pub(super) fn open(
     let to = route.last().copied().unwrap_or(link.inner.id);
     let end = Arc::new(TunnelEnd { to, relay: link.peer(), number, failure: OnceLock::new() });
     let incoming = Tunnels::of(&link.inner).open(&end, link.inner.limits.connections_per_listener_max)?;
-    let has_certificates = link.identity.get().is_some_and(|relay| *relay.proof() != Proof::None);
-    let proven = Proven { proof: Proof::Relayed { node: to, has_certificates }, channel_binding: None };
+    let proven =
+        Proven { proof: Proof::Relayed { node: to, is_relay_trusted: link.is_trusted() }, channel_binding: None };
     let remote = format!("relay {}", link.peer());
     let receiver = TunnelReceiver { link: link.clone(), end: end.clone(), incoming };
     let sender = TunnelSender { link, route, end, in_flight: Vec::new() };

@@ -74,12 +74,23 @@ impl Tunnels {
         Ok(receiver)
     }
 
-    /// Delivers bytes that have arrived over a route.
-    pub(super) fn receive(&self, route: &[NodeId], number: TunnelNumber, bytes: Bytes, reply: Responder<Hops>) {
+    /// Delivers bytes that have arrived over a route, whose last node before this one is `relay`.
+    pub(super) fn receive(
+        &self,
+        relay: NodeId,
+        route: &[NodeId],
+        number: TunnelNumber,
+        bytes: Bytes,
+        reply: Responder<Hops>,
+    ) {
         // If the other end has opened the tunnel, this one has not, and vice versa.
         let number = TunnelNumber { is_openers: !number.is_openers, ..number };
         let from = route.first().copied();
-        let incoming = from.and_then(|from| Some(lock(&self.0).entries.get(&(from, number))?.incoming.clone()));
+        let incoming = from.and_then(|from| {
+            let tunnels = lock(&self.0);
+            let entry = tunnels.entries.get(&(from, number)).filter(|entry| entry.end.relay == relay)?;
+            Some(entry.incoming.clone())
+        });
         // Bytes that cannot be taken are dropped along with their reply, which reports the failure.
         if let Some(incoming) = incoming {
             let _ = incoming.try_send((bytes, reply));

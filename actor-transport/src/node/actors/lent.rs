@@ -122,7 +122,7 @@ impl LentActors {
                 loan.check_at = check_at;
                 loan.version = version;
                 // The actor may have been released, or its id may belong to another guest by now.
-                if is_guest {
+                if !link.is_trusted() {
                     replaced.push(mem::replace(&mut loan.keep, keep));
                 }
                 continue;
@@ -200,7 +200,7 @@ impl LentActors {
             loan.check_at = Some(later(now(), CHECK_PAUSE));
             loan.version = version;
             // A guest's loan no longer keeps the actor alive, but stays as a right until the guest confirms the release.
-            if loan.references.total() == 0 && link.guest.is_some() {
+            if loan.references.total() == 0 && !link.is_trusted() {
                 let right = match loan.keep.clone().into_guest() {
                     Some(owner) => KeepAlive::OfGuest(owner, None),
                     None => KeepAlive::Nothing,

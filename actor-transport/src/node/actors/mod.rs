@@ -4,6 +4,7 @@ mod cycles;
 mod ended;
 pub(crate) mod ended_names;
 pub(crate) mod held;
+mod introductions;
 pub(crate) mod kept;
 pub(crate) mod lent;
 pub(crate) mod lookup;

@@ -24,13 +24,13 @@ use super::{
     tally::EARLIER_LINK,
 };
 use crate::{
-    Address,
     node::{
         Inner, NodeStage, PeerLink,
         calls::{
             operation::{Handler, Needs, Operation, Permission, Responder},
             passing::{Passed, is_noting, note, noting},
         },
+        extension::Route,
         streams::remote::{claim_stream, is_stream_list, send_streams},
     },
     protocol::Session,
@@ -271,8 +271,7 @@ impl Inner {
 
     /// Returns `true` if this node has no address for trusted peers, or has connected to the peer as its client.
     fn may_be_unreachable_from(&self, peer: NodeId) -> bool {
-        let is_guest = false;
-        self.addresses_for(is_guest).is_empty() || self.peers.is_server(peer)
+        self.connector.shown_to_trusted.is_empty() || self.peers.is_server(peer)
     }
 }
 
@@ -355,7 +354,7 @@ impl PeerLink {
         self.introduce(nodes);
         // A guest gets a loan even if there is nothing to keep alive, because the loan is its right to use the id.
         let loans = references.into_iter().filter_map(|passed| match passed {
-            Passed::Actor { id, keep: None } if self.guest.is_some() => Some((id, KeepAlive::Nothing)),
+            Passed::Actor { id, keep: None } if !self.is_trusted() => Some((id, KeepAlive::Nothing)),
             passed => passed.kept(),
         });
         let lent = self.inner.lent.lend(self, self.number, loans);
@@ -369,29 +368,6 @@ impl PeerLink {
         lent?;
         self.inner.check_loans();
         Ok(())
-    }
-
-    /// Tells the peer the addresses of nodes that a message refers to. Guests learn none.
-    pub(crate) fn introduce(&self, nodes: impl IntoIterator<Item = NodeId>) {
-        if self.guest.is_some() {
-            return;
-        }
-        let introduce = |node: NodeId, addresses: &[Address]| {
-            // The peer would try to reach a guest through this node.
-            if node != self.peer && node != self.inner.id && self.inner.guests.by_alias.get(&node).is_none() {
-                let usable = addresses.iter().filter(|address| !address.is_of_closure());
-                let addresses: Vec<_> = usable.map(Address::to_string).collect();
-                self.with(|session| session.introduce(node, &addresses));
-            }
-        };
-        for node in nodes {
-            let addresses = self.inner.peers.addresses(node);
-            // An address that leads through a relay is of no use without the relay's own addresses.
-            for relay in addresses.iter().filter_map(Address::through) {
-                introduce(relay, &self.inner.peers.addresses(relay));
-            }
-            introduce(node, &addresses);
-        }
     }
 
     /// Decodes data from the peer, counts the references in it, and begins to read its streams.
@@ -435,7 +411,7 @@ impl PeerLink {
             match passed {
                 Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => self.has_sent(&held),
                 Passed::Arriving(stream) => claim_stream(self, &stream, body),
-                Passed::Actor { .. } | Passed::Departing(_) | Passed::ForGuest(_) => {}
+                Passed::Actor { .. } | Passed::Departing(_) => {}
             }
         }
     }
@@ -473,9 +449,10 @@ pub(super) fn operations() -> [Handler; 2] {
 /// such casts, an empty request makes a round trip behind them before the answer is sent.
 fn answer_holds(link: &Arc<PeerLink>, actors: &[ActorId], reply: Responder<Vec<bool>>) {
     // References to entities are not counted. Strangers must not learn which entities are in use.
-    let is_trusted = link.identity.get().is_some_and(|peer| !peer.is_guest() && !peer.is_stranger());
-    let holds = |id: &ActorId| match link.inner.extensions.route(id) {
-        Some(route) if !route.is_counted() => is_trusted && route.description(id).is_some(),
+    let may_know =
+        |route: &dyn Route, id| link.is_trusted() || (link.guest.is_none() && !route.is_own(&link.inner, id));
+    let holds = |id| match link.inner.extensions.route(id) {
+        Some(route) if !route.is_counted() => may_know(route, id) && route.description(id).is_some(),
         _ => link.inner.held.get(&link.held_id(id)).is_some_and(|held| held.is_from(link.key())),
     };
     let answer: Vec<_> = actors.iter().map(holds).collect();

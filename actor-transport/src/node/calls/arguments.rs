@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use super::{
     any_value::{Decodable, Encodable},
     encoded::{EncodedItems, WrittenArguments},
-    passing::{Passed, noting, noting_into},
+    passing::{Audience, Passed, noting, noting_for},
 };
 use crate::node::{PeerLink, link::memory::MemoryShare, streams::remote::is_stream_list};
 
@@ -24,12 +24,14 @@ pub struct NodeEncoder {
     pub(crate) references: Option<Vec<Passed>>,
     /// Why an argument could not be encoded. The node adds the method's name, which is not known here.
     pub(crate) failed: Option<Box<str>>,
+    /// `None` for a trusted peer. Boxed, to keep the encoder small.
+    pub(crate) audience: Option<Box<Audience>>,
 }
 
 impl NodeEncoder {
     /// Wraps arguments that refer to nothing.
     pub(crate) fn of(body: EncodeBuffer) -> Self {
-        Self { body, references: None, failed: None }
+        Self { body, references: None, failed: None, audience: None }
     }
 
     /// Checks that all arguments of this method could be encoded.
@@ -43,7 +45,8 @@ impl NodeEncoder {
 
     /// Appends an argument. The first failure is kept for `check`, which knows the method's name.
     fn record(&mut self, value: &dyn Encodable) {
-        if let Err(error) = noting_into(&mut self.references, || value.encode(&mut self.body)) {
+        let audience = self.audience.as_deref().copied().unwrap_or_default();
+        if let Err(error) = noting_for(audience, &mut self.references, || value.encode(&mut self.body)) {
             self.failed.get_or_insert_with(|| error.to_string().into());
         }
     }

@@ -10,7 +10,7 @@ use actor_core::{
     __spans::note_unsent, ActorId, CallError, CodecError, DeadLetter, EncodeBuffer, MethodInfo, SystemError,
     TraceParent,
 };
-use actor_wire::now;
+use actor_wire::{now, with_shortened_error};
 use bytes::Bytes;
 use futures_core::Stream;
 use tokio::sync::oneshot;
@@ -21,7 +21,7 @@ use super::{
     error_policy::opaque_text_of,
     failures::OwnCall,
     json,
-    passing::{ItemBatch, ItemSource, Passed, noting},
+    passing::{Audience, ItemBatch, ItemSource, Passed, noting_for},
     reply::{NodeReply, unanswered},
 };
 use crate::{
@@ -38,6 +38,8 @@ pub struct EncodedReply {
     /// `None` once the result was sent.
     pub(crate) to: Option<ReplyTo>,
     pub(crate) is_json: bool,
+    /// `Stranger` if the result is for the client of a gateway.
+    pub(crate) audience: Audience,
     /// `Some` for a gateway that reads the result by its schema. `Some(true)` asks for the encoding with names.
     pub(crate) wants_names: Option<bool>,
     /// Looks at the method's own error before its type is lost. Its result becomes the `verdict` of the `ErrorReport`.
@@ -70,6 +72,7 @@ impl EncodedReply {
             method,
             to: Some(to),
             is_json: false,
+            audience: Audience::ThisNode,
             wants_names: None,
             judge: None,
             served: None,
@@ -101,12 +104,13 @@ impl EncodedReply {
     }
 
     /// Encodes a result or an error, and takes out its streams. In JSON, a reference to an actor is an error.
-    fn encode(&self, value: &dyn Encodable, is_json: bool) -> Result<Encoded, SystemError> {
+    fn encode(&self, value: &dyn Encodable, is_json: bool, audience: Audience) -> Result<Encoded, SystemError> {
         let mut buffer = EncodeBuffer::new();
         buffer.set_json(is_json);
         buffer.want_names(self.wants_names == Some(true));
         buffer.set_for_gateway(self.wants_names.is_some());
-        let (mut encoded, passed) = noting(|| value.encode(&mut buffer));
+        let mut passed = None;
+        let mut encoded = noting_for(audience, &mut passed, || value.encode(&mut buffer));
         if is_json && passed.iter().flatten().any(|passed| matches!(passed, Passed::Actor { .. })) {
             encoded = Err(CodecError::new(NO_JSON));
         }
@@ -114,24 +118,33 @@ impl EncodedReply {
             method: self.method.name().into(),
             why: format!("it could not be encoded: {error}").into(),
         })?;
-        Ok(Encoded::departing_as(buffer, passed, is_json, self.wants_names.is_some()))
+        Ok(Encoded::departing_as(
+            buffer,
+            passed,
+            ItemForm { is_json, is_for_gateway: self.wants_names.is_some(), audience },
+        ))
     }
 
     /// Encodes the method's own error. Gateways show its JSON in every protocol.
     fn encode_error(&self, Thrown { encodable, error, .. }: Thrown<'_>) -> Result<Encoded, SystemError> {
-        let mut encoded = self.encode(encodable, self.is_json)?;
+        let (encoded, shortened) = with_shortened_error(|| self.encode(encodable, self.is_json, self.audience));
+        if let Some(whole) = shortened {
+            self.inner.failure_log.note_shortened(self.method.name(), &whole);
+        }
+        let mut encoded = encoded?;
         if let Some(ReplyTo::Caller(_)) = self.to {
             let json = if self.is_json {
                 encoded.body.clone()
             } else {
-                self.encode(encodable, AS_JSON).unwrap_or_default().body
+                self.encode(encodable, AS_JSON, self.audience).unwrap_or_default().body
             };
             let verdict = self.judge.as_ref().and_then(|judge| judge(error));
             encoded.report = Some(Box::new(ErrorReport { json, verdict }));
-        } else if let Some(ReplyTo::Gateway(_)) = self.to {
+        } else if let Some(ReplyTo::Gateway(reply)) = &self.to {
             // The gateway needs the error's value to choose the status, and may not be able to decode that from the JSON.
-            // So it gets the binary encoding, too.
-            let binary = self.encode(encodable, AS_BINARY).unwrap_or_default().body;
+            // So it gets the binary encoding, too. Its client never sees that.
+            let audience = reply.link.audience();
+            let binary = self.encode(encodable, AS_BINARY, audience).unwrap_or_default().body;
             let json = std::mem::replace(&mut encoded.body, binary);
             encoded.report = Some(Box::new(ErrorReport { json, verdict: None }));
         }
@@ -151,7 +164,8 @@ impl EncodedReply {
     }
 
     pub(crate) fn returned(mut self, value: &dyn Encodable) {
-        let result = self.encode(value, self.is_json).inspect_err(note_unsent).map_err(CallError::System);
+        let result =
+            self.encode(value, self.is_json, self.audience).inspect_err(note_unsent).map_err(CallError::System);
         self.send(result);
     }
 
@@ -189,25 +203,23 @@ impl Drop for EncodedReply {
 impl Encoded {
     /// Takes the streams out of a message that was just encoded.
     pub(crate) fn departing(body: EncodeBuffer, passed: Option<Vec<Passed>>) -> Self {
-        let is_json = false;
-        let is_for_gateway = false;
-        Self::departing_as(body, passed, is_json, is_for_gateway)
+        Self::departing_as(
+            body,
+            passed,
+            ItemForm { is_json: false, is_for_gateway: false, audience: Audience::ThisNode },
+        )
     }
 
-    /// Takes the streams out of a message, and keeps its actors alive. The flags say how the streams encode their items.
-    fn departing_as(body: EncodeBuffer, passed: Option<Vec<Passed>>, is_json: bool, is_for_gateway: bool) -> Self {
+    /// Takes the streams out of a message, and keeps its actors alive.
+    fn departing_as(body: EncodeBuffer, passed: Option<Vec<Passed>>, form: ItemForm) -> Self {
         let mut encoded = Self::new(body.into_bytes(), Vec::new());
         for passed in passed.unwrap_or_default() {
             match passed {
                 Passed::Departing(stream) => {
-                    encoded.streams.push(Box::pin(ReturnedItems {
-                        source: Some(stream.source),
-                        is_json,
-                        is_for_gateway,
-                    }));
+                    encoded.streams.push(Box::pin(ReturnedItems { source: Some(stream.source), form }));
                 }
                 Passed::Actor { keep, .. } => encoded.actors.extend(keep),
-                Passed::Arriving(_) | Passed::ForGuest(_) => {}
+                Passed::Arriving(_) => {}
             }
         }
         encoded
@@ -218,22 +230,31 @@ impl Encoded {
 struct ReturnedItems {
     /// `None` after the end.
     source: Option<Box<dyn ItemSource>>,
+    form: ItemForm,
+}
+
+/// How a returned stream encodes its items.
+#[derive(Clone, Copy)]
+struct ItemForm {
     is_json: bool,
     is_for_gateway: bool,
+    audience: Audience,
 }
 
 impl Stream for ReturnedItems {
     type Item = Result<Bytes, SystemError>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let is_json = self.is_json;
-        let is_for_gateway = self.is_for_gateway;
+        let ItemForm { is_json, is_for_gateway, audience } = self.form;
         let Some(source) = &mut self.source else { return Poll::Ready(None) };
         let mut items = OutgoingItems::default();
         items.body.set_json(is_json);
         items.body.set_for_gateway(is_for_gateway);
         let room = ItemsRoom { count: 1, bytes: u64::MAX, item_bytes_max: u64::MAX };
-        let (polled, passed) = noting(|| ItemBatch::fill(&mut items, &mut **source, cx, room, now(), &mut None));
+        let mut passed = None;
+        let polled = noting_for(audience, &mut passed, || {
+            ItemBatch::fill(&mut items, &mut **source, cx, room, now(), &mut None)
+        });
         let next = match polled {
             Ok(Poll::Pending) => return Poll::Pending,
             // The batch's time was over before its first item, because the thread was interrupted.

@@ -35,8 +35,7 @@ pub(super) fn is_operation(instance: u64, method: &str) -> bool {
 /// Something that the `authorize` hook allows or refuses.
 pub(crate) struct Permission {
     info: MethodInfo,
-    /// `true` if a node without a hook also grants it to peers that have no certificate. The `admit` hook is not
-    /// asked for it.
+    /// `true` if guests have it, too. The `admit` hook is not asked for it.
     is_public: bool,
 }
 
@@ -53,7 +52,7 @@ impl Permission {
         Self { info, is_public: false }
     }
 
-    /// Grants the permission to peers without a certificate, too: see `is_public`.
+    /// Grants the permission to guests, too.
     pub(crate) const fn public(self) -> Self {
         Self { is_public: true, ..self }
     }

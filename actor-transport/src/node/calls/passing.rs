@@ -12,8 +12,8 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, DecodeContext, EncodeBuffer, NodeId, SystemError, catch_panic};
-use actor_wire::{Instant, compression, conceal_addresses_if, now};
+use actor_core::{ActorId, DecodeContext, EncodeBuffer, EntityNames, NodeId, SystemError, catch_panic};
+use actor_wire::{Instant, compression, now};
 
 use super::encoded::EncodedItems;
 use crate::{
@@ -32,6 +32,7 @@ const SHORT: usize = 64;
 
 thread_local! {
     static NOTING: Cell<Noting> = const { Cell::new(Noting::Off) };
+    static AUDIENCE: Cell<Audience> = const { Cell::new(Audience::Trusted) };
     /// A list for each message that this thread works on and that refers to something, the innermost last. It has
     /// no destructor, because those of other thread-locals may send messages.
     static LISTS: RefCell<ManuallyDrop<Vec<Vec<Passed>>>> = const { RefCell::new(ManuallyDrop::new(Vec::new())) };
@@ -48,6 +49,19 @@ enum Noting {
     Some,
 }
 
+/// The receiver of a message, as far as that changes how references and errors are encoded.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Audience {
+    #[default]
+    Trusted,
+    /// This node itself. References to services keep the logins and queries of their addresses.
+    ThisNode,
+    /// An untrusted server, or a client of a gateway. Errors leave out addresses.
+    Stranger,
+    /// The guest with this alias. It is a stranger, and is sent the actors of guests under other ids than nodes are.
+    Guest(NodeId),
+}
+
 /// What a message refers to.
 pub(crate) enum Passed {
     Actor {
@@ -59,8 +73,6 @@ pub(crate) enum Passed {
     Departing(Box<Departing>),
     /// A stream that this node has received.
     Arriving(Arc<Arriving>),
-    /// The first note of a message that is written for a guest. It has the alias of that guest.
-    ForGuest(NodeId),
 }
 
 /// The items of a stream to another node.
@@ -244,14 +256,22 @@ pub(crate) fn noting<R>(run: impl FnOnce() -> R) -> (R, Option<Vec<Passed>>) {
 /// Runs `run`, and adds the references and streams that it encodes or decodes to those of the message's earlier parts.
 #[inline]
 pub(crate) fn noting_into<R>(noted: &mut Option<Vec<Passed>>, run: impl FnOnce() -> R) -> R {
+    noting_for(Audience::Trusted, noted, run)
+}
+
+/// Does what `noting_into` does, while `run` encodes a message for this audience.
+#[inline]
+pub(crate) fn noting_for<R>(audience: Audience, noted: &mut Option<Vec<Passed>>, run: impl FnOnce() -> R) -> R {
     /// Ends the message, even if `run` panics.
     struct Restore<'a> {
         noted: &'a mut Option<Vec<Passed>>,
         outer: Noting,
+        outer_audience: Audience,
     }
     impl Drop for Restore<'_> {
         #[inline]
         fn drop(&mut self) {
+            AUDIENCE.set(self.outer_audience);
             if NOTING.replace(self.outer) == Noting::Some {
                 end_list(self.noted);
             }
@@ -261,7 +281,7 @@ pub(crate) fn noting_into<R>(noted: &mut Option<Vec<Passed>>, run: impl FnOnce()
     if let Some(earlier) = noted {
         continue_list(earlier);
     }
-    let _restore = Restore { noted, outer };
+    let _restore = Restore { noted, outer, outer_audience: AUDIENCE.replace(audience) };
     run()
 }
 
@@ -297,24 +317,19 @@ pub(crate) fn is_noting() -> bool {
     NOTING.get() != Noting::Off
 }
 
-/// Returns the notes with which a message for a guest begins.
-#[cold]
-pub(crate) fn for_guest(alias: NodeId) -> Vec<Passed> {
-    conceal_addresses_if(is_for_guest);
-    vec![Passed::ForGuest(alias)]
-}
-
-/// Returns `true` while a message for a guest is encoded.
-pub(crate) fn is_for_guest() -> bool {
-    receiving_guest().is_some()
+/// Returns `true` while a message for an untrusted receiver is encoded.
+pub(crate) fn is_for_stranger() -> bool {
+    !matches!(AUDIENCE.get(), Audience::Trusted | Audience::ThisNode)
 }
 
 /// Returns the alias of the guest for which a message is being encoded.
 pub(crate) fn receiving_guest() -> Option<NodeId> {
-    if NOTING.get() != Noting::Some {
-        return None;
-    }
-    with_list(|noted| if let Some(Passed::ForGuest(alias)) = noted.first() { Some(*alias) } else { None })
+    if let Audience::Guest(alias) = AUDIENCE.get() { Some(alias) } else { None }
+}
+
+/// Returns `true` while a value is encoded that may leave this node: a message, or a result that is recorded.
+pub(crate) fn may_leave_node() -> bool {
+    EntityNames::are_for_peers() || (is_noting() && AUDIENCE.get() != Audience::ThisNode)
 }
 
 /// Adds a reference or a stream to the list of the message that is being encoded or decoded, if there is one.

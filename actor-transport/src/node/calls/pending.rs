@@ -152,7 +152,7 @@ fn prepare(link: &PeerLink, request: &mut Request) -> Result<Vec<u8>, SystemErro
     let Request { target, method, header, arguments, .. } = request;
     link.pass(arguments.references.take(), &mut arguments.body).map_err(|what| SystemError::Overloaded { what })?;
     link.compress(target.instance(), method.name(), &mut arguments.body);
-    Ok(if link.is_trusted() { header.encode_chain() } else { link.chain_for_guest(header) })
+    Ok(if link.guest.is_none() { header.encode_chain() } else { link.chain_for_guest(header) })
 }
 
 /// Returns all that the session sends of a request, except its arguments.

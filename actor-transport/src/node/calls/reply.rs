@@ -6,13 +6,14 @@ use actor_core::{
     __intercept::Observer, __spans::note_unsent, ActorId, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType,
     Header, OnceId, OnceReply, Outcome, Postcard, ResultHandler, SystemError,
 };
+use actor_wire::with_shortened_error;
 use bytes::Bytes;
 
 use super::{
     any_value::{Encodable, Thrown},
     error_policy::opaque_text_of,
     failures::{CallRecord, Served},
-    passing::{Passed, noting_into},
+    passing::{Passed, noting_for},
     reply_room::{self, ReplyRoom},
 };
 use crate::{
@@ -141,7 +142,10 @@ impl NodeReply {
         self.count_thrown(class);
         if self.link.inner.errors.allows_type(error.type_id()) {
             let thrown = true;
-            self.answer(thrown, |body| encodable.encode(body));
+            let ((), shortened) = with_shortened_error(|| self.answer(thrown, |body| encodable.encode(body)));
+            if let Some(whole) = shortened {
+                self.link.inner.failure_log.note_shortened(&self.method.name, &whole);
+            }
         } else {
             self.failed(SystemError::Opaque { text: opaque_text_of(error, class.name()) });
         }
@@ -154,8 +158,8 @@ impl NodeReply {
             return self.done();
         }
         let mut buffer = EncodeBuffer::new();
-        let mut noted = self.link.first_notes();
-        let encoded = noting_into(&mut noted, || encode(&mut buffer));
+        let mut noted = None;
+        let encoded = noting_for(self.link.audience(), &mut noted, || encode(&mut buffer));
         match (encoded, noted) {
             (Ok(()), None) => self.send(thrown, &mut buffer),
             (encoded, references) => self.pass_and_send(thrown, &mut buffer, encoded, references),

@@ -116,7 +116,7 @@ impl Request<KeptArguments> {
         let Self { method, types, is_one_way, is_new, is_attempt, is_intercepted, login, .. } = *self;
         let KeptArguments { body, references } = &self.arguments;
         let references = references.as_deref().and_then(KeptReferences::copy);
-        let arguments = NodeEncoder { body: body.copy(), references, failed: None };
+        let arguments = NodeEncoder { body: body.copy(), references, failed: None, guest: None };
         Request {
             target,
             method,

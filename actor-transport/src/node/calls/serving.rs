@@ -342,7 +342,9 @@ impl PeerRequests {
 fn hear_of(link: &PeerLink, node: NodeId, sent: &[String]) {
     let inner = &link.inner;
     let is_taken = inner.extensions.iter().any(|extension| extension.takes_introduction(link, node, sent));
-    if is_taken || node == inner.id || !link.is_trusted() {
+    // An untrusted server must not redirect the calls for a node that is known already.
+    let is_believed = link.is_trusted() || (link.guest.is_none() && (node == link.peer() || !inner.peers.has(node)));
+    if is_taken || node == inner.id || !is_believed {
         return;
     }
     let mut addresses = sent.to_vec();
@@ -351,6 +353,9 @@ fn hear_of(link: &PeerLink, node: NodeId, sent: &[String]) {
         retain_meaningful(&mut addresses, peer.remote(), peer.proof());
     }
     let mut addresses: Vec<Address> = addresses.iter().filter_map(|address| address.parse().ok()).collect();
+    if node == link.peer() {
+        return inner.peers.hear_advertised(node, addresses);
+    }
     addresses.retain(|address| address.through() != Some(inner.id));
     // If none of the addresses can be dialed, the peer itself is a relay.
     if addresses.iter().all(|address| address.through().is_some()) && !link.is_relayed() {

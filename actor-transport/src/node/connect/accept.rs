@@ -20,7 +20,7 @@ use super::{
     entrance::{ConnectionSlot, Entrance},
     failure::{not_connected, unauthorized},
     handshake::{receive, send},
-    identity::{check, proves_id},
+    identity::{PeerIdentity, check},
     login::{PendingUser, log_in},
     refused::RefusedReason,
     terms::{MadeBy, Side, Standing, Terms},
@@ -28,7 +28,7 @@ use super::{
     turns::HandshakeTurn,
 };
 use crate::{
-    Address, Proof,
+    Address,
     node::{
         Inner, NodeStage, PeerLink,
         guests::servers::takes_guests,
@@ -50,20 +50,20 @@ use crate::{
 /// Pauses after a connection could not be accepted, for example for lack of file descriptors.
 const PAUSES: Pauses = Pauses::new(Duration::from_millis(10), Duration::from_millis(500));
 
-/// Starts a task that accepts connections until the node ends.
-pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>, standing: Standing) {
+/// Starts a task that accepts connections until the node ends. Its guests are told the addresses in `shown`.
+pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>, standing: Standing, shown: Arc<[Address]>) {
     if listener.opens_files() {
         warn_of_few_files();
     }
     if let Some(release) = listener.address_release() {
         inner.connector.listening.add_release(release);
     }
-    inner.connector.listening.start(&inner.runtimes, Box::pin(accept(inner.clone(), listener, standing)));
+    inner.connector.listening.start(&inner.runtimes, Box::pin(accept(inner.clone(), listener, standing, shown)));
 }
 
 /// Gives each new connection of a listener a task for its handshake. A connection for which there is no room is told
 /// so, or is just closed if there is no room for that either.
-async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: Standing) {
+async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: Standing, shown: Arc<[Address]>) {
     let entrance = Entrance::new(&inner, Some(&listener.address()));
     let mut pauses = PAUSES;
     let opens_files = listener.opens_files();
@@ -72,7 +72,7 @@ async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: St
             Ok(connection) => {
                 pauses = PAUSES;
                 let remote = connection.remote();
-                let terms = Terms { standing, ..Terms::default() };
+                let terms = Terms { standing, shown_to_guest: shown.clone(), ..Terms::default() };
                 let lacks_files = opens_files && !FileUser::Peer.has_room();
                 if lacks_files && let Some(line) = inner.connector.lines.admit("open files") {
                     tracing::warn!(skipped = line.skipped, "refusing nodes for lack of open files; raise `ulimit -n`");
@@ -127,10 +127,10 @@ pub(crate) async fn welcome_unlisted(
     connection: Box<dyn Connection>,
     terms: Terms,
 ) -> Result<Arc<PeerLink>, SystemError> {
-    let is_guest = terms.standing != Standing::Trusted;
+    let is_guest = terms.standing != Standing::ByRule;
     let inbound = InboundConnection::new(&inner, &*connection, terms);
     let link = if is_guest {
-        let entrance = inner.connector.given_guests.get_or_init(|| Entrance::new(&inner, None));
+        let entrance = entrance_of_given(&inner);
         match entrance.enter(&inbound.remote).await {
             Some((turn, slot)) => welcome(&inbound, connection, turn, slot).await,
             None => {
@@ -153,25 +153,35 @@ pub(crate) async fn welcome_unlisted(
     })
 }
 
+/// Returns the limits of the guests that do not come through a listener.
+fn entrance_of_given(inner: &Inner) -> &Entrance {
+    inner.connector.given_guests.get_or_init(|| Entrance::new(inner, None))
+}
+
 /// Returns the link for a connection that a peer has dialed, if this connection is to have one.
-fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms, proof: &Proof) -> Result<Arc<PeerLink>, Reject> {
+fn link_for(
+    inner: &Arc<Inner>,
+    hello: &PeerHello,
+    terms: &Terms,
+    peer: &PeerIdentity,
+) -> Result<Arc<PeerLink>, Reject> {
     if inner.stage() != NodeStage::Running {
         return Err(Reject::ShuttingDown);
     }
-    let accepted = if terms.standing != Standing::Trusted {
+    let accepted = if peer.is_guest() {
         if link_for_guest_to_share(inner, hello).is_some() {
             return Err(Reject::Duplicate);
         }
         let user = terms.user.as_ref().map(|user| &user.name);
         inner.end_former_login(hello, user);
-        let accepted = inner.peers.take_guest(inner, hello, user, proves_id(proof))?;
+        let accepted = inner.peers.take_guest(inner, hello, user, peer, terms.standing)?;
         // If the guest has released references while it was away, those messages were lost.
         inner.lent.check_all(accepted.link.key());
         inner.check_loans();
         accepted
     } else {
         inner.note_dial_back(hello.node);
-        dismiss_stand_in(inner, proof, hello);
+        dismiss_stand_in(inner, peer.proof(), hello);
         // The dialer has one link to this node, so it has given up any connection as a guest.
         inner.dismiss_guest(hello.node);
         // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
@@ -187,7 +197,7 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms, proof: &Proof)
     Ok(accepted.link)
 }
 
-/// Returns the trusted link that a node has to use instead of coming as a guest. It cannot if this node has dialed it, and is its guest.
+/// Returns the existing link that a node has to use instead of coming as a guest. It cannot if this node has dialed it, and is its guest.
 fn link_for_guest_to_share(inner: &Inner, hello: &PeerHello) -> Option<Arc<PeerLink>> {
     let link = inner.peers.attached(hello.node)?;
     let has_dialed = matches!(link.side(), Some(Side::Acceptor { .. }));
@@ -195,8 +205,8 @@ fn link_for_guest_to_share(inner: &Inner, hello: &PeerHello) -> Option<Arc<PeerL
 }
 
 /// Returns the connections of this node that the sender of a refused hello may have as its own.
-fn links_of_dialer(inner: &Inner, hello: &PeerHello, terms: &Terms) -> Vec<Arc<PeerLink>> {
-    let is_server_and_guest = terms.standing != Standing::Trusted && takes_guests(hello);
+fn links_of_dialer(inner: &Inner, hello: &PeerHello, peer: &PeerIdentity) -> Vec<Arc<PeerLink>> {
+    let is_server_and_guest = peer.is_guest() && takes_guests(hello);
     if is_server_and_guest && link_for_guest_to_share(inner, hello).is_none() {
         return inner.claimants_of(hello.node).iter().filter_map(|guest| guest.link(inner)).collect();
     }
@@ -207,11 +217,11 @@ fn links_of_dialer(inner: &Inner, hello: &PeerHello, terms: &Terms) -> Vec<Arc<P
 ///
 /// A dialer that must not use the login of another connection gets this node's id if neither connection has a login.
 /// That allows it to share the first one.
-fn refuse_duplicate(inner: &Inner, hello: &PeerHello, terms: &Terms) -> Reject {
+fn refuse_duplicate(inner: &Inner, hello: &PeerHello, terms: &Terms, peer: &PeerIdentity) -> Reject {
     let is_asking = hello.features & feature::LOGIN != 0;
     let has_no_login =
         |link: &Arc<PeerLink>| link.is_attached() && link.side() != Some(Side::Acceptor { has_login: true });
-    let links = links_of_dialer(inner, hello, terms);
+    let links = links_of_dialer(inner, hello, peer);
     if is_asking && !terms.has_login() && !links.is_empty() && links.iter().all(has_no_login) {
         // The answer to a dialer that only asks for this node's id.
         Reject::NodeReplaced { actual: inner.id }
@@ -285,17 +295,11 @@ async fn shake_hands(
     let mut terms = std::mem::take(&mut *lock(&inbound.terms));
     let has_room = capacity == Capacity::Available;
     let is_given = terms.made_by == MadeBy::Program;
-    let is_guest = terms.standing != Standing::Trusted;
     let mut own = inner.hello(None);
-    own.addresses = inner.addresses_for(is_guest).iter().map(Address::to_string).collect();
     // A `silence_max` of its own is the only sign that a connection may be a serial line. Without one, the dialer may
     // make its next connection while this one is open.
     if terms.silence_max.is_none() {
         own.features |= feature::SEPARATE;
-    }
-    if terms.has_user() {
-        // If the peer dialed one of these addresses, it would bypass the login.
-        own.addresses.clear();
     }
     if terms.standing == Standing::Page {
         own.cluster = None;
@@ -303,30 +307,39 @@ async fn shake_hands(
         own.secret = inner.connector.secret(&*connection).ok()?;
     }
     let (mut receiver, mut sender) = connection.split();
-    retain_meaningful(&mut own.addresses, &inbound.remote, &proof);
+    let shares_secret = own.secret.is_some();
     let token = inner.connector.tokens.mint();
     let mut handshake = Handshake::listen_over(own, carries.facts(token.token));
     let mut input = BytesMut::new();
-    let mut has_asked = false;
-    let mut hello = loop {
+    let identify = |hello: &PeerHello| {
+        let peer = PeerIdentity::new(hello, shares_secret, proof.clone(), inbound.remote.clone(), carries.process);
+        let may_be_trusted = terms.standing == Standing::ByRule && has_room && check(&proof, hello).is_ok();
+        if may_be_trusted { peer.judged_by(&inner.connector.trust) } else { peer }
+    };
+    // Set while the dialer is asked for a token.
+    let mut asked = None;
+    let (mut hello, peer) = loop {
         match handshake.receive(&mut input) {
             Ok(Some(Progress::Offered(hello))) => {
-                // If this node still has a session with the dialer, it asks once whether the dialer has lost that (see
+                if let Some(peer) = asked {
+                    break (hello, peer);
+                }
+                let peer = identify(&hello);
+                // If this node still has a session with the dialer, it asks whether the dialer has lost that (see
                 // `tokens.rs`). The hello is then offered again, with the answer.
-                let former = if is_guest {
+                let former = if peer.is_guest() {
                     inner.token_of_guest(hello.node)
                 } else {
                     inner.peers.attached(hello.node).and_then(|link| link.token_of_peer())
                 };
-                has_asked = match former {
-                    Some(token) if !has_asked && has_room && check(&proof, &hello).is_ok() => {
-                        handshake.ask_for_token(token.tag)
-                    }
+                let has_asked = match former {
+                    Some(token) if has_room && check(&proof, &hello).is_ok() => handshake.ask_for_token(token.tag),
                     _ => false,
                 };
                 if !has_asked {
-                    break hello;
+                    break (hello, peer);
                 }
+                asked = Some(peer);
                 send(&mut handshake, &mut *sender).await.ok()?;
             }
             Ok(Some(Progress::Rejected(reject))) => {
@@ -354,19 +367,27 @@ async fn shake_hands(
     };
     retain_meaningful(&mut hello.addresses, &inbound.remote, &proof);
     let mut allowed = if has_room { check(&proof, &hello) } else { Err(Reject::TooManyConnections) };
+    // Only now is it known that the limits of guests apply to this connection.
+    let mut slot = None;
+    if allowed.is_ok() && is_given && peer.is_guest() && terms.standing == Standing::ByRule {
+        match entrance_of_given(inner).enter(&inbound.remote).await {
+            Some((_turn, taken)) => slot = Some(taken),
+            None => allowed = Err(Reject::TooManyConnections),
+        }
+    }
     if allowed.is_ok() {
         allowed = log_in(inner, &mut terms).await;
     }
     // The peer's connection would lose against a dial of this node, which may be in flight (see `crossing.rs`).
-    if allowed.is_ok() && !is_guest && survives(inner.id, hello.node) {
+    if allowed.is_ok() && !peer.is_guest() && survives(inner.id, hello.node) {
         inner.connector.crossings.admit_larger().await;
     }
     // `link_for` takes effect at once, so it comes last.
-    let link = match allowed.and_then(|()| link_for(inner, &hello, &terms, &proof)) {
+    let link = match allowed.and_then(|()| link_for(inner, &hello, &terms, &peer)) {
         Ok(link) => link,
         Err(reject) => {
             match reject {
-                Reject::Duplicate => handshake.reject(&refuse_duplicate(inner, &hello, &terms)),
+                Reject::Duplicate => handshake.reject(&refuse_duplicate(inner, &hello, &terms, &peer)),
                 _ => handshake.reject(&reject),
             }
             inbound.refused(RefusedReason::Rejected(reject));
@@ -374,6 +395,7 @@ async fn shake_hands(
             return None;
         }
     };
+    handshake.announce_addresses(addresses_for(inner, &terms, &peer));
     let user = terms.user.clone();
     handshake.announce_user(user.as_ref().map_or(NO_USER, |user| hash_of_user(&user.name)));
     if user.is_some() {
@@ -382,8 +404,11 @@ async fn shake_hands(
     // Attach the link before sending the answer, so that a simultaneous dial of this node finds it taken.
     let agreed = handshake.accept().ok()?;
     terms.side = Side::Acceptor { has_login: terms.has_login() };
-    if !link.attach(agreed, proof, inbound.remote.clone(), carries, terms, token) {
+    if !link.attach(agreed, peer, carries, terms, token) {
         return None;
+    }
+    if let Some(slot) = slot {
+        link.keep_slot(slot);
     }
     // A logout finds only attached links. So check again for one that has happened since `log_in`.
     if let Some(Err(reject)) = user.as_ref().map(PendingUser::check) {
@@ -400,6 +425,18 @@ async fn shake_hands(
     reader::start(&link, receiver, input, carries);
     guard.release();
     Some(link)
+}
+
+/// Returns the addresses of this node that the peer of an accepted connection is told.
+fn addresses_for(inner: &Inner, terms: &Terms, peer: &PeerIdentity) -> Vec<String> {
+    // If the peer dialed one of them, it would bypass the login.
+    if terms.has_user() {
+        return Vec::new();
+    }
+    let shown = if peer.is_guest() { &*terms.shown_to_guest } else { &inner.connector.shown_to_trusted };
+    let mut addresses = shown.iter().map(Address::to_string).collect();
+    retain_meaningful(&mut addresses, peer.remote(), peer.proof());
+    addresses
 }
 
 /// Sends the refusal, and gives the peer time to read it. Closing the connection with unread input would discard the

@@ -16,6 +16,7 @@ use super::{
     resolver::Resolver,
     tokens::Tokens,
     transports::Transports,
+    trust::TrustRule,
 };
 use crate::{
     Address, TransportError,
@@ -45,14 +46,17 @@ pub(crate) struct Connector {
     pub(crate) service_names: Option<Box<dyn Fn() -> Vec<String> + Send + Sync>>,
     /// How many of the node's addresses are those of listeners for guests.
     pub(crate) guest_addresses: usize,
+    /// What trusted peers are told of the node's addresses. Empty if it trusts none.
+    pub(crate) shown_to_trusted: Vec<Address>,
+    pub(crate) trust: TrustRule,
     /// Counts the guests that do not come through a listener.
     pub(super) given_guests: OnceLock<Entrance>,
     pub(crate) trusted_proxies: Vec<IpAddr>,
     pub(crate) shared_secret: Option<[u8; 32]>,
     pub(crate) cluster_name: Option<String>,
     pub(crate) on_refused: Option<OnRefused>,
-    /// Limits the log lines about incoming connections.
-    pub(super) lines: LogLimit,
+    /// Limits the log lines about what peers are refused.
+    pub(crate) lines: LogLimit,
     pub(crate) listening: Listening,
     pub(crate) closing: ClosingLinks,
 }

@@ -121,8 +121,8 @@ async fn try_addresses(link: &Arc<PeerLink>) {
             if !matches!(attempt, Err(Failure::Duplicate)) || now() >= until {
                 break attempt;
             }
-            // The peer's own dial may have made it a guest here, and this is its listener for trusted peers. It has room for
-            // only one connection to this node, which has to be the trusted one.
+            // The peer's own dial may have made it a guest here, although it trusts this node. It has room for
+            // only one connection to this node, which has to be the one on which that trust holds.
             if !link.is_attached() && inner.guest(node).is_some() {
                 inner.peers.keep_guest_out(node);
                 inner.dismiss_guest(node);
@@ -255,14 +255,14 @@ fn backoff(inner: &Inner, failures: u32) -> Duration {
 }
 
 impl Inner {
-    /// Returns the link to a node. If there is none, creates it and starts to dial. Its peer is trusted.
+    /// Returns the link to a node. If there is none, creates it and starts to dial. It is never a guest's link.
     pub(crate) fn link_by_id(self: &Arc<Self>, node: NodeId) -> Result<Arc<PeerLink>, SystemError> {
         let (link, is_new) = self.peers.link(self, node).inspect_err(|error| {
             if matches!(error, SystemError::Connect { .. }) {
                 self.note_outage_of(node);
             }
         })?;
-        if !link.is_trusted() {
+        if link.guest.is_some() {
             if self.peers.addresses(node).is_empty() {
                 return Err(SystemError::UnknownNode { node });
             }

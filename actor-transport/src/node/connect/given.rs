@@ -84,7 +84,10 @@ impl Node {
     ///
     /// It takes what [`connect_over`](Self::connect_over) takes. The node at the other end calls that, or dials with a
     /// transport or a [`Dial`](crate::Dial). The future completes with the handshake, and the session goes on by itself.
-    /// The limits on the connections of a listener apply only to [guests](Accept::as_guest).
+    ///
+    /// The peer is a guest, unless the node [trusts](crate::NodeBuilder::trust) it. All guests that are accepted like this count as the
+    /// connections of one listener, and have its [limits](crate::Limits::connections_per_listener_max). The limit for one address applies
+    /// if the connection's `remote` is an IP address. Beyond a limit, the future fails with `Connect`.
     ///
     /// # Errors
     /// As for [`connect_over`](Self::connect_over). A peer that dials may also use a connection only to ask for this
@@ -99,7 +102,9 @@ impl Node {
 
 impl LazyHandshake {
     fn new(node: &Node, connection: Box<dyn Connection>) -> Self {
-        Self { inner: node.inner.clone(), connection: Some(connection), terms: Terms::of_program(), begun: None }
+        let shown_to_guest = node.addresses_for_guests().iter().map(Address::without_secrets).collect();
+        let terms = Terms { shown_to_guest, ..Terms::of_program() };
+        Self { inner: node.inner.clone(), connection: Some(connection), terms, begun: None }
     }
 
     /// Polls the handshake. The first poll begins it with `shake_hands`, because the options may change until then.
@@ -137,11 +142,7 @@ impl ConnectOver {
 }
 
 impl Accept {
-    /// Treats the peer as a [guest](crate::NodeBuilder::guests), which reaches only what it is given.
-    ///
-    /// All guests that are accepted like this count as the connections of one listener, and have its
-    /// [limits](crate::Limits::connections_per_listener_max). The limit for one address applies if the connection's `remote`
-    /// is an IP address. Beyond a limit, the future fails with `Connect`.
+    /// Makes the peer a guest, whatever the hook [`trust`](crate::NodeBuilder::trust) says.
     pub fn as_guest(mut self) -> Self {
         self.0.terms.standing = Standing::Guest;
         self
@@ -159,8 +160,8 @@ impl Accept {
     /// Methods read the name with [`ctx.user()`](actor_core::Context::user), and nested calls inherit it. The idempotency keys of
     /// the peer's own calls belong to this user. [`Node::dismiss_user`] ends the user's connections.
     ///
-    /// Use it with [`as_guest`](Self::as_guest). A guest that comes back as another user is a new guest, without the former one's
-    /// references and callbacks. Any other peer may still call all actors. If it listens, this node does not dial it back, because
+    /// A guest that comes back as another user is a new guest, without the former one's
+    /// references and callbacks. A trusted peer may still call all actors. If it listens, this node does not dial it back, because
     /// that connection would have no user.
     ///
     /// The future fails with `Unauthorized` if the user is dismissed between this call and the end of the handshake, or unless the
@@ -169,7 +170,7 @@ impl Accept {
     /// ```
     /// # use actor_transport::Node;
     /// # async fn serve(node: &Node, socket: tokio::io::DuplexStream) -> Result<(), actor_core::SystemError> {
-    /// node.accept(socket).as_guest().user("anna").await?;
+    /// node.accept(socket).user("anna").await?;
     /// # Ok(())
     /// # }
     /// ```

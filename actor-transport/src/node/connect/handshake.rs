@@ -10,10 +10,12 @@ use super::{
     announced::retain_meaningful,
     crossing::OpenHello,
     failure::Failure,
+    identity::PeerIdentity,
     refused::RefusedReason,
     terms::{MadeBy, Side, Terms},
     tls_proxy::{Server, dismiss_stand_in, explain_identity, explain_secret},
     tokens::OwnToken,
+    trust::TrustRule,
 };
 use crate::{
     Address, Proof,
@@ -37,9 +39,8 @@ const CAUSES_OF_NO_ANSWER: &str =
 /// A connection whose handshake has succeeded.
 pub(crate) struct Connected {
     pub(crate) agreed: Agreed,
-    proof: Proof,
+    peer: PeerIdentity,
     server: Server,
-    remote: String,
     carries: Carries,
     receiver: Box<dyn Receiver>,
     sender: Box<dyn Sender>,
@@ -54,7 +55,7 @@ impl Connected {
     /// Returns the peer's hello, without the addresses that are of no use here.
     pub(super) fn hello(&self) -> PeerHello {
         let mut hello = self.agreed.peer().clone();
-        retain_meaningful(&mut hello.addresses, &self.remote, &self.proof);
+        retain_meaningful(&mut hello.addresses, self.peer.remote(), self.peer.proof());
         self.server.restrict(&mut hello);
         // Dialing one of these addresses would bypass the closure's proxy or login.
         if self.terms.made_by == MadeBy::Closure {
@@ -82,7 +83,7 @@ impl Connected {
 
     /// Begins the session on this connection, unless the link has got another connection in the meantime.
     pub(crate) fn begin(self, link: &Arc<PeerLink>) {
-        if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
+        if link.attach(self.agreed, self.peer, self.carries, self.terms, self.token) {
             // A logout on another thread may not have found the link yet.
             if link.dialed.get().is_some_and(|(address, stamp)| link.inner.has_logged_out(address, *stamp)) {
                 return link.hang_up_with(Goodbye::Logout);
@@ -118,7 +119,7 @@ pub(super) async fn shake_hands(
     if terms.made_by == MadeBy::Closure {
         own.features |= feature::LOGIN;
     }
-    if inner.connector.guest_addresses > 0 {
+    if may_have_as_guest(inner, expected) {
         own.features |= feature::TAKES_GUESTS;
     }
     let token = inner.connector.tokens.mint();
@@ -148,16 +149,27 @@ pub(super) async fn shake_hands(
                     }
                 };
                 let proof = server.proof(proof);
-                dismiss_stand_in(inner, &proof, agreed.peer());
+                let peer = PeerIdentity::new(agreed.peer(), agreed.shares_secret(), proof, remote, carries.process);
+                let peer = peer.judged_by(&inner.connector.trust);
+                if peer.is_guest() && inner.relies_on(peer.node()) {
+                    let why = format!(
+                        "node {} does not trust node {}, and knows that id as a member's or a trusted peer's \
+                         (see `NodeBuilder::trust`)",
+                        inner.id,
+                        peer.node()
+                    );
+                    say_goodbye(inner, agreed, carries, &mut *sender, &Reject::Unauthorized(why.clone())).await;
+                    return Err(Failure::Refused(why));
+                }
+                dismiss_stand_in(inner, peer.proof(), agreed.peer());
                 terms.side = match agreed.peer().connection.user {
                     None | Some(NO_USER) => Side::Dialer,
                     Some(user) => Side::User(user),
                 };
                 return Ok(Connected {
                     agreed,
-                    proof,
+                    peer,
                     server,
-                    remote,
                     carries,
                     receiver,
                     sender,
@@ -177,6 +189,13 @@ pub(super) async fn shake_hands(
             }
         }
     }
+}
+
+/// Returns `true` if the node that is dialed would be a guest if it dialed this one.
+fn may_have_as_guest(inner: &Inner, expected: Option<NodeId>) -> bool {
+    let is_trusted = matches!(inner.connector.trust, TrustRule::AllPeers)
+        || expected.is_some_and(|node| inner.peers.is_trusted(node));
+    inner.connector.guest_addresses > 0 || (!inner.addresses.is_empty() && !is_trusted)
 }
 
 /// Returns the failure of a connection that the peer has ended before its answer.

@@ -4,10 +4,10 @@ use std::{any::Any, sync::Arc};
 
 use actor_core::{MethodInfo, NodeId, PeerProcess, SystemError};
 
-use super::network::network_of;
+use super::{network::network_of, trust::TrustRule};
 use crate::{
     Proof,
-    protocol::{Agreed, PeerHello, Reject},
+    protocol::{PeerHello, Reject},
 };
 
 /// What the program attaches to a connection, for the methods that the peer calls.
@@ -22,7 +22,7 @@ pub(super) fn proves_id(proof: &Proof) -> bool {
     }
 }
 
-/// The identity of a peer, as passed to the hook of [`NodeBuilder::authorize`](crate::NodeBuilder::authorize).
+/// The identity of a peer, as the hooks [`NodeBuilder::trust`](crate::NodeBuilder::trust) and `authorize` see it.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct PeerIdentity {
@@ -37,24 +37,29 @@ pub struct PeerIdentity {
 }
 
 impl PeerIdentity {
-    pub(crate) fn new(
-        agreed: &Agreed,
+    /// Creates the identity of a guest.
+    pub(super) fn new(
+        hello: &PeerHello,
+        shares_secret: bool,
         proof: Proof,
         remote: String,
         process: Option<PeerProcess>,
-        is_guest: bool,
     ) -> Self {
-        let peer = agreed.peer();
-        let node = peer.node;
-        let name = peer.name.clone();
-        let shares_secret = agreed.shares_secret();
+        let node = hello.node;
+        let name = hello.name.clone();
         let mut identity =
-            Self { node, name, remote, proof, shares_secret, account: Arc::default(), process, is_guest };
+            Self { node, name, remote, proof, shares_secret, account: Arc::default(), process, is_guest: true };
         identity.account = match identity.proven_name() {
             Some(name) => format!("`{name}`").into(),
             None => network_of(&identity.remote).into(),
         };
         identity
+    }
+
+    /// Makes the peer a trusted one if the rule accepts it.
+    pub(super) fn judged_by(mut self, rule: &TrustRule) -> Self {
+        self.is_guest = !rule.accepts(&self);
+        self
     }
 
     /// Returns the key by which limits count the peer, whatever its node id: its proven name or, without one, the
@@ -96,7 +101,7 @@ impl PeerIdentity {
         self.shares_secret
     }
 
-    /// Returns `true` if this node treats the peer as a [guest](crate::NodeBuilder::guests).
+    /// Returns `true` if this node does not [trust](crate::NodeBuilder::trust) the peer.
     #[must_use]
     pub fn is_guest(&self) -> bool {
         self.is_guest
@@ -108,17 +113,6 @@ impl PeerIdentity {
     #[must_use]
     pub fn is_relayed(&self) -> bool {
         matches!(self.proof, Proof::Relayed { .. })
-    }
-
-    /// Returns `true` if the peer has proven nothing, on a transport on which other peers show certificates. Such a
-    /// peer may call only what is public, unless an `authorize` hook allows more.
-    pub(crate) fn is_stranger(&self) -> bool {
-        match self.proof {
-            #[cfg(feature = "proofs")]
-            Proof::Anonymous => !self.shares_secret,
-            Proof::Relayed { has_certificates, .. } => has_certificates && !self.shares_secret,
-            _ => false,
-        }
     }
 
     /// Returns the address that the peer connects from. The format depends on the transport.

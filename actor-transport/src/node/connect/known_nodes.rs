@@ -99,6 +99,8 @@ pub(super) struct KnownNode {
     pub(super) addresses: Vec<Address>,
     /// The addresses that the peer, the membership or the user has called the peer's own. Others may be shared.
     pub(super) announced: Vec<Address>,
+    /// The addresses that the peer itself has sent to this node. Only these are passed on with their queries.
+    pub(super) advertised: Vec<Address>,
     pub(super) link: Option<Arc<PeerLink>>,
     /// `true` if this node has a reason of its own to know the peer. Otherwise, the peer is hearsay.
     pub(super) is_wanted: bool,
@@ -113,6 +115,8 @@ pub(super) struct KnownNode {
     pub(super) is_member: bool,
     /// `true` once a certificate has proven the peer's id. No server behind a proxy can claim that id then.
     pub(super) is_proven: bool,
+    /// `true` if this node has trusted the peer on their latest connection.
+    pub(super) is_trusted: bool,
     pub(super) replaced_by: Option<NodeId>,
     pub(super) had_session: bool,
     pub(super) failures: u32,
@@ -142,7 +146,13 @@ impl KnownNode {
         self.forget_at = None;
         self.needs_login = false;
         self.clear_failures();
-        self.learn_own(hello.addresses.iter().filter_map(|address| address.parse().ok()));
+        self.learn_advertised(hello.addresses.iter().filter_map(|address| address.parse().ok()).collect());
+    }
+
+    /// Adds the addresses that the peer has sent as its own.
+    pub(super) fn learn_advertised(&mut self, addresses: Vec<Address>) {
+        self.learn_own(addresses.iter().cloned());
+        self.advertised = addresses;
     }
 
     pub(super) fn clear_failures(&mut self) {

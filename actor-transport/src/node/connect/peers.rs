@@ -10,7 +10,9 @@ use actor_core::{NodeId, SystemError, later};
 use actor_wire::{Instant, lock, now};
 
 use super::{
+    identity::PeerIdentity,
     known_nodes::{ADDRESSES_MAX, DialStage, KnownNode, PeerTable, RefusalSpeed},
+    terms::Standing,
     tokens::has_lost,
 };
 use crate::{
@@ -177,7 +179,8 @@ impl Peers {
         inner: &Arc<Inner>,
         hello: &PeerHello,
         user: Option<&Arc<str>>,
-        is_proven: bool,
+        identity: &PeerIdentity,
+        standing: Standing,
     ) -> Result<AcceptedLink, Reject> {
         let mut table = lock(&self.table);
         if table.closed {
@@ -193,7 +196,7 @@ impl Peers {
             Some(peer) if is_other(peer) => KnownAs::Node,
             _ => KnownAs::Nothing,
         };
-        let guest = inner.admit_guest(hello, user, is_proven, known)?;
+        let guest = inner.admit_guest(hello, user, identity.proven_name().is_some(), known, standing)?;
         let key = guest.key();
         let link = PeerLink::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, key));
         let superseded = table.heard_of(key).link.replace(link.clone());
@@ -405,6 +408,21 @@ impl Peers {
         lock(&self.table).peers.get(&node).map(|peer| peer.addresses.clone()).unwrap_or_default()
     }
 
+    /// Returns the addresses of a node for another peer. They have no login or query, unless the node advertises that.
+    pub(crate) fn addresses_to_pass_on(&self, node: NodeId) -> Vec<Address> {
+        let table = lock(&self.table);
+        let Some(peer) = table.peers.get(&node) else { return Vec::new() };
+        let passed = |at: &Address| if peer.advertised.contains(at) { at.clone() } else { at.without_secrets() };
+        peer.addresses.iter().filter(|address| !address.is_of_closure()).map(passed).collect()
+    }
+
+    /// Adds the addresses that a peer has sent as its own after the handshake.
+    pub(crate) fn hear_advertised(&self, node: NodeId, addresses: Vec<Address>) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.learn_advertised(addresses);
+        }
+    }
+
     /// Returns the nodes that are dialed at this address.
     pub(crate) fn with_address(&self, address: &Address) -> Vec<NodeId> {
         let table = lock(&self.table);
@@ -459,6 +477,18 @@ impl Peers {
         if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
             peer.is_proven = true;
         }
+    }
+
+    /// Records whether this node trusts the peer of a new connection.
+    pub(crate) fn set_trusted(&self, node: NodeId, is_trusted: bool) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.is_trusted = is_trusted;
+        }
+    }
+
+    /// Returns `true` if this node has trusted the peer on their latest connection.
+    pub(crate) fn is_trusted(&self, node: NodeId) -> bool {
+        lock(&self.table).peers.get(&node).is_some_and(|peer| peer.is_trusted)
     }
 
     pub(super) fn is_proven(&self, node: NodeId) -> bool {
@@ -523,7 +553,7 @@ impl Peers {
         lock(&self.table).peers.values().filter_map(|peer| peer.link.clone()).collect()
     }
 
-    /// Returns the link to a node, if it has a connection and the node is no guest.
+    /// Returns the link to a node, if it has a connection and has not come as a guest.
     pub(crate) fn attached(&self, node: NodeId) -> Option<Arc<PeerLink>> {
         self.attached_or_guest(node).filter(|link| link.guest.is_none())
     }

@@ -1,6 +1,6 @@
 //! What the program has chosen for one connection.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use actor_core::SystemError;
 
@@ -31,11 +31,12 @@ pub(crate) enum MadeBy {
     Closure,
 }
 
-/// How far the peer of an accepted connection is trusted.
+/// Whether the peer of an accepted connection may be trusted.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) enum Standing {
+    /// The node's `TrustRule` decides.
     #[default]
-    Trusted,
+    ByRule,
     Guest,
     /// A guest that knows neither the shared secret nor the name of the cluster.
     Page,
@@ -57,6 +58,8 @@ pub(crate) enum Side {
 pub(crate) struct Terms {
     pub(crate) made_by: MadeBy,
     pub(crate) standing: Standing,
+    /// The addresses that the peer of an accepted connection is told if it is a guest.
+    pub(crate) shown_to_guest: Arc<[Address]>,
     /// Set at the end of the handshake.
     pub(crate) side: Side,
     /// The address that this node has dialed, and the stamp of that dial.

@@ -1,32 +1,51 @@
-//! A ready-made `authorize` hook.
+//! Decides which peers the node trusts. All others are guests.
 
-use super::identity::Authorize;
-use crate::transport::names::covers;
+use actor_core::catch_panic;
 
-/// What the names of a node's own operations begin with, and those of a supervisor's methods.
-const OPERATIONS: [&str; 2] = ["distributed_actor::Node::", "actor_supervision::"];
-/// The operations without which a client cannot find an actor, or learn that it has ended.
-const OF_CALLS: [&str; 2] = ["distributed_actor::Node::lookup", "distributed_actor::Node::watch"];
+use super::identity::PeerIdentity;
+use crate::{Proof, transport::names::covers};
 
-/// Returns a hook for [`authorize`](crate::NodeBuilder::authorize) that allows everything to the named peers, and only
-/// calls to all others.
+type TrustHook = Box<dyn Fn(&PeerIdentity) -> bool + Send + Sync>;
+
+/// The peers that a node trusts.
+#[derive(Default)]
+pub(crate) enum TrustRule {
+    #[default]
+    NoPeer,
+    Hook(TrustHook),
+    /// All that the node lets in. It then knows before a handshake that a server will not be its guest.
+    AllPeers,
+}
+
+impl TrustRule {
+    pub(crate) fn is_set(&self) -> bool {
+        !matches!(self, Self::NoPeer)
+    }
+
+    /// Decides about the peer of a new connection.
+    pub(super) fn accepts(&self, peer: &PeerIdentity) -> bool {
+        match (peer.proof(), self) {
+            (Proof::Relayed { is_relay_trusted, .. }, _) => *is_relay_trusted,
+            // Other peers of this transport show certificates, and this one has proven nothing.
+            #[cfg(feature = "proofs")]
+            (Proof::Anonymous, _) if !peer.shares_secret() => false,
+            (_, Self::NoPeer) => false,
+            (_, Self::AllPeers) => true,
+            (_, Self::Hook(hook)) => catch_panic(|| hook(peer)).unwrap_or(false),
+        }
+    }
+}
+
+/// Returns a hook for [`trust`](crate::NodeBuilder::trust) that accepts the peers whose certificates prove one of these names.
 ///
-/// Every accepted peer may look up actors and entities, call their methods, and watch them. Only the named ones may join
-/// the cluster, start, stop and inspect actors, control supervisors, and list, export, import and delete entities. So
-/// name the members of the cluster, and the tools of its operators.
-///
-/// A name counts only if the peer's certificate proves it. In `*.orders.internal`, the star stands for one label.
+/// In `*.orders.internal`, the star stands for one label.
 ///
 /// ```
-/// # use actor_transport::{Node, operations_only_for};
-/// let builder = Node::builder().authorize(operations_only_for(["*.orders.internal", "admin"]));
+/// # use actor_transport::{Node, named};
+/// let builder = Node::builder().trust(named(["*.orders.internal", "admin"]));
 /// ```
-pub fn operations_only_for(names: impl IntoIterator<Item = impl Into<String>>) -> Authorize {
+#[doc(alias = "operations_only_for")]
+pub fn named(names: impl IntoIterator<Item = impl Into<String>>) -> TrustHook {
     let names: Vec<String> = names.into_iter().map(Into::into).collect();
-    Box::new(move |peer, method| {
-        let is_operation = method.constructs() || OPERATIONS.iter().any(|start| method.name().starts_with(start));
-        !is_operation
-            || OF_CALLS.contains(&method.name())
-            || peer.proven_name().is_some_and(|proven| names.iter().any(|name| covers(name, proven)))
-    })
+    Box::new(move |peer| peer.proven_name().is_some_and(|proven| names.iter().any(|name| covers(name, proven))))
 }

@@ -5,7 +5,9 @@
 //!
 //! The node puts the user into the metadata of the call, and into the hash of its idempotency key.
 
-use actor_core::{ChainLink, Header, OnceId, SystemError};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use actor_core::{ChainLink, Header, OnceId, OneLine, SystemError};
 use actor_wire::{
     RareFields,
     forms::{self, USER},
@@ -15,6 +17,10 @@ use crate::node::PeerLink;
 
 /// The name under which entities count the idempotency keys of all guests without a user.
 const NO_USER: &str = "guests without a user";
+
+/// `true` once the log says that the peer of a link has claimed a user.
+#[derive(Default)]
+struct HasClaimed(AtomicBool);
 
 /// For whom a peer makes a request.
 #[derive(Clone, Copy)]
@@ -42,11 +48,33 @@ impl PeerLink {
             }
             return;
         };
+        let is_false =
+            |link: &ChainLink| matches!(forms::metadata_in(link), Some((USER, claimed)) if Some(claimed) != user);
+        if !self.is_trusted() && chain.iter().any(is_false) {
+            self.report_claim();
+        }
         chain.retain(|entry| !forms::needs_trust(entry));
         match user {
             Some(user) => chain.push(forms::metadata_link(USER, user)),
             None if rare.once.is_some() => chain.push(forms::metadata_link(OnceId::OWNER, NO_USER)),
             None => {}
+        }
+    }
+
+    /// Logs that a guest has named a user. A server does that in each callback for its client's user, so its line is no warning.
+    #[cold]
+    fn report_claim(&self) {
+        if self.state::<HasClaimed>().0.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        const TEXT: &str =
+            "a guest's call names a user, and runs without that; to believe this peer, set `NodeBuilder::trust` here";
+        let peer = self.peer();
+        let remote = OneLine(self.identity.get().map_or("", |identity| identity.remote()));
+        if self.guest.is_none() {
+            tracing::debug!(%peer, %remote, "{TEXT}");
+        } else if let Some(line) = self.inner.guests.claim_lines.admit(peer.to_string()) {
+            tracing::warn!(%peer, %remote, skipped = line.skipped, "{TEXT}");
         }
     }
 

@@ -3,10 +3,13 @@
 //! A guest can claim any node id. So calls find a guest's link only through its [`Guest`], and never by an id alone.
 //!
 //! A `Guest` outlasts its connections, and has the same user in all of them.
+//!
+//! An untrusted server has the rights of a guest (`rights.rs`), but no `Guest`: this node has dialed it, and finds it by its id.
 
 pub(crate) mod claims;
 pub(crate) mod loans;
 mod references;
+mod rights;
 pub(crate) mod servers;
 mod shown_ids;
 
@@ -15,7 +18,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use actor_core::{ActorId, AnyLocal, EncodeBuffer, NodeId, SystemError};
+use actor_core::{LogLimit, NodeId};
 use actor_wire::{lock, split_mix};
 
 use self::{
@@ -24,8 +27,7 @@ use self::{
 };
 use super::{
     Inner, Node, PeerLink,
-    calls::{operation::Payload, passing::noting_into},
-    connect::login::Logouts,
+    connect::{login::Logouts, terms::Standing},
 };
 use crate::{
     Address,
@@ -33,10 +35,8 @@ use crate::{
     weak_table::WeakTable,
 };
 
-const ID_IS_TAKEN: &str = "the guest has the id of a node that this one knows; two servers that call each other both \
-                           need `guests()`, or else a second listener for peers";
-const ID_OF_MEMBER: &str = "the guest has the id of a node that this one knows as a member of its cluster; a member has \
-                            to dial the second listener, which is for peers";
+const ID_IS_TAKEN: &str = "the guest has the id of a node that this one knows; to let that node in, give it a listener \
+                           without `guests()`";
 
 /// As what a node knows the id that a guest claims.
 #[derive(Clone, Copy)]
@@ -66,6 +66,8 @@ pub(crate) struct Guests {
     has_services: AtomicBool,
     /// Set once a login, a hook or a peer has named a user. Programs without users may rely on guests getting all metadata.
     has_users: AtomicBool,
+    /// Limits the lines about guests that claim a user.
+    claim_lines: LogLimit,
     shown_ids: ShownIds,
 }
 
@@ -103,8 +105,6 @@ pub(crate) struct Guest {
     token: Mutex<Option<SessionToken>>,
     /// Set when the guest cannot come back. A later peer with its id is another guest.
     has_left: AtomicBool,
-    /// The actors that the guest may call without holding a reference, for as long as an extension keeps their entries.
-    passes: WeakTable<u64, ()>,
 }
 
 impl Guest {
@@ -146,37 +146,9 @@ impl Guest {
         let is_its = |link: &Arc<PeerLink>| link.guest.as_ref().is_some_and(|guest| Arc::ptr_eq(guest, self));
         inner.peers.any_link(self.key).filter(is_its)
     }
-
-    /// Returns `true` if the guest may call and watch this actor of the node.
-    pub(crate) fn may_reach(&self, inner: &Inner, instance: u64) -> bool {
-        let is_lent = || inner.lent.get(self.key, &ActorId::new(inner.id, instance)).is_some();
-        !self.has_left() && (inner.kept.is_registered(instance) || is_lent() || self.passes.get(&instance).is_some())
-    }
 }
 
 impl PeerLink {
-    /// Returns `false` for a guest. It reaches only what it was given, and the node believes neither its id nor its addresses.
-    #[inline]
-    pub(crate) fn is_trusted(&self) -> bool {
-        self.guest.is_none()
-    }
-
-    /// Returns an actor of this node that the peer [may reach](Self::may_reach). Any other one counts as unknown.
-    pub(crate) fn given_actor(&self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {
-        if let Some(actor) = self.inner.actors.open_to_peers(instance)
-            && self.may_reach(instance)
-        {
-            return Ok(actor);
-        }
-        let id = ActorId::new(self.inner.id, instance);
-        Err(SystemError::UnknownActor { actor: id.to_string().into() })
-    }
-
-    /// Lets the peer call an actor without a reference, until the result is dropped. Returns `None` if it needs no pass.
-    pub(crate) fn pass_for(&self, instance: u64) -> Option<Arc<()>> {
-        Some(self.guest.as_ref()?.passes.get_or_add(instance, || ()))
-    }
-
     /// Ends the session, because the program no longer wants it. A guest is dismissed, unless it has made a newer connection.
     pub(crate) fn dismiss(self: &Arc<Self>) {
         if let Some(guest) = &self.guest
@@ -223,7 +195,7 @@ impl Node {
         links.len()
     }
 
-    /// Ends the connection of a [guest](crate::NodeBuilder::guests). Returns `false` if no guest has this id.
+    /// Ends the connection of a [guest](crate::NodeBuilder::trust) that has dialed this node. Returns `false` if no guest has this id.
     ///
     /// At a logout, use [`dismiss_user`](Self::dismiss_user), which also finds the user's other tabs and devices.
     ///
@@ -242,11 +214,11 @@ impl Node {
         self.inner.guests.note_user();
     }
 
-    /// Returns the addresses at which guests connect. They are the first of the node's addresses. For the testkit.
+    /// Returns the addresses of the listeners that are only for guests. They are the first of the node's addresses. For the testkit.
     #[doc(hidden)]
     #[must_use]
     pub fn addresses_for_guests(&self) -> &[Address] {
-        self.inner.addresses_for(true)
+        &self.inner.addresses[..self.inner.connector.guest_addresses]
     }
 
     /// Takes back addresses that this node was introduced to, unless it has used them. For the testkit.
@@ -260,32 +232,14 @@ impl Node {
     }
 }
 
-impl PeerLink {
-    /// Returns an error or an actor's end as the peer may see it. A guest learns no addresses from it.
-    pub(crate) fn as_shown<T: Payload>(&self, report: T) -> T {
-        let mut notes = self.first_notes();
-        if notes.is_none() {
-            return report;
-        }
-        // Errors leave out addresses only while they are encoded in a message for a guest. The session encodes the report
-        // later, outside of that. So it is encoded here, and read back without the addresses.
-        let mut encoded = EncodeBuffer::new();
-        let written = noting_into(&mut notes, || report.write(&mut encoded));
-        if written.is_err() {
-            return report;
-        }
-        T::read(&encoded.into_bytes()).unwrap_or(report)
-    }
-}
-
 impl Inner {
     /// Returns the guest that has this id at present. It may be away for a moment.
     pub(crate) fn guest(&self, node: NodeId) -> Option<Arc<Guest>> {
         self.guests.by_id.get(&node).filter(|guest| !guest.has_left())
     }
 
-    /// Returns the other nodes that this one may ask for something. Guests are not among them.
-    pub(crate) fn trusted_peers(&self) -> Vec<crate::PeerInfo> {
+    /// Returns the other nodes that this one may ask for something. Those that have come as guests are not among them.
+    pub(crate) fn peers_to_ask(&self) -> Vec<crate::PeerInfo> {
         let mut peers = self.peers.list();
         // A guest has no addresses, even if a node that was dialed has its id.
         peers.retain(|peer| peer.id != self.id && (self.guest(peer.id).is_none() || !peer.addresses.is_empty()));
@@ -318,21 +272,31 @@ impl Inner {
         user: Option<&Arc<str>>,
         is_proven: bool,
         known: KnownAs,
+        standing: Standing,
     ) -> Result<Arc<Guest>, Reject> {
         let node = hello.node;
-        let former = self.guest(hello.node);
-        let is_server = takes_guests(hello);
+        let mut former = self.guest(hello.node);
         let is_id_taken = match known {
             // A member would take its connection as a guest for its link to this node.
-            KnownAs::Member => return Err(Reject::Unauthorized(ID_OF_MEMBER.into())),
-            _ if is_server => false,
+            KnownAs::Member => return Err(self.refusal_of_member(standing)),
             KnownAs::Node => true,
             // A client that does not listen leaves the table of peers with its connection, so its loans are checked, too.
             KnownAs::Nothing => former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node)),
         };
-        if is_id_taken {
-            return Err(Reject::Unauthorized(ID_IS_TAKEN.into()));
+        if is_id_taken && !takes_guests(hello) {
+            if standing != Standing::ByRule {
+                return Err(Reject::Unauthorized(ID_IS_TAKEN.into()));
+            }
+            // This node is dialing that one, whose references would not hold on a guest's connection.
+            if self.lent.awaits(node) {
+                return Err(Reject::Duplicate);
+            }
         }
+        // The tables now have a node under the key of the former guest.
+        if is_id_taken && let Some(client) = former.take_if(|former| !former.is_server()) {
+            client.leave(self);
+        }
+        let is_server = takes_guests(hello) || is_id_taken;
         let new_guest = |kind| self.new_guest(node, user.cloned(), kind, is_proven);
         let token = self.token_of_guest(node);
         let is_other_token = token.is_some() && token != hello.lost_token;
@@ -351,6 +315,16 @@ impl Inner {
         Ok(guest)
     }
 
+    fn refusal_of_member(&self, standing: Standing) -> Reject {
+        let cure = match standing {
+            Standing::ByRule => format!("node {} has to trust all members (see `NodeBuilder::trust`)", self.id),
+            Standing::Guest | Standing::Page => "a member has to dial the second listener, which is for peers".into(),
+        };
+        Reject::Unauthorized(format!(
+            "the guest has the id of a node that this one knows as a member of its cluster; {cure}"
+        ))
+    }
+
     /// Creates a guest with a new alias, and lists it under both its id and that alias.
     fn new_guest(&self, node: NodeId, user: Option<Arc<str>>, kind: GuestKind, is_proven: bool) -> Arc<Guest> {
         // Derived from the node's random id, so that a simulated run can be repeated.
@@ -367,7 +341,6 @@ impl Inner {
             is_alias_used: AtomicBool::new(false),
             token: Mutex::default(),
             has_left: AtomicBool::new(false),
-            passes: WeakTable::default(),
         });
         if kind == GuestKind::Rival {
             self.guests.rivals.insert(alias, &guest);

@@ -22,11 +22,9 @@ use crate::{
         HandleRole, Inner, Node, PeerLink,
         actors::lent::KeepAlive,
         calls::passing::{Passed, receiving_guest},
+        extension::Route,
     },
 };
-
-/// Takes the place of an id that a guest has guessed. Actors are counted from one, and do not get that far.
-const NO_INSTANCE: u64 = u64::MAX - 1;
 
 impl Node {
     /// Returns a handle for the actors of a guest, or a plain one.
@@ -90,27 +88,34 @@ impl Node {
         Some(Passed::Actor { id: self.alias_of(id).unwrap_or(*id), keep: Some(keep) })
     }
 
-    /// Returns the handle for a reference that is being decoded. An id that a guest may not use is replaced by one that no
-    /// actor has, so that the reference is not even equal to one of the real actor.
-    pub(crate) fn handle_for(&self, id: &mut ActorId) -> Self {
+    /// Returns the handle for a reference that is being decoded, and gives a guest's actor the id under which this node knows it.
+    ///
+    /// # Errors
+    /// Fails with the reason if the sender may not pass the reference. That does not show whether its actor exists.
+    pub(crate) fn handle_for(&self, id: &mut ActorId) -> Result<Self, String> {
         let inner = &self.inner;
-        if let Some(HandleRole::ReadsGuest(sender)) = self.role.as_deref() {
-            let Some(owner) = passed_by_guest(inner, sender, id) else {
-                *id = ActorId::new(inner.id, NO_INSTANCE);
-                return Self::towards(inner, None);
-            };
-            if let Some(owner) = &owner
-                && owner.node != id.node()
-            {
+        let refusal = || {
+            let cure = inner.cure_of_trust();
+            format!("a guest may pass only its own references, and those that it was given; to pass any, {cure}")
+        };
+        let owner = match self.role.as_deref() {
+            Some(HandleRole::ReadsGuest(sender)) => {
+                let owner = passed_by_guest(inner, sender, id).ok_or_else(refusal)?;
                 // The sender has counted the reference under the id that it was shown, so that one has to be handed back.
-                drop(inner.hold(id));
-                *id = ActorId::new(owner.node, id.instance());
+                if owner.as_ref().is_some_and(|owner| owner.node != id.node()) {
+                    drop(inner.hold(id));
+                }
+                owner
             }
-            return Self::towards(inner, owner);
+            Some(HandleRole::ReadsNode(link)) if !link.upgrade().is_some_and(|link| link.may_pass(id)) => {
+                return Err(refusal());
+            }
+            _ => inner.guests.by_alias.get(&id.node()),
+        };
+        if let Some(owner) = &owner {
+            *id = ActorId::new(owner.node, id.instance());
         }
-        let Some(owner) = inner.guests.by_alias.get(&id.node()) else { return self.clone() };
-        *id = ActorId::new(owner.node, id.instance());
-        Self::towards(inner, Some(owner))
+        Ok(Self::towards(inner, owner))
     }
 }
 
@@ -156,15 +161,15 @@ impl PeerLink {
     /// Gives the `Peer` of a guest this link's decode context. The guest's references are then checked even if a method
     /// decodes them later, as a dynamic supervisor does.
     pub(crate) fn with_check_of_references(&self, peer: Peer) -> Peer {
-        if self.guest.is_some() { peer.with_context(self.context.clone()) } else { peer }
+        if self.is_trusted() { peer } else { peer.with_context(self.context.clone()) }
     }
 
     /// Returns the entities in a message that a guest can pass back only if they are on loan to it.
     pub(crate) fn entities_to_lend(&self, references: &[Passed]) -> Vec<Passed> {
-        if self.guest.is_none() {
+        if self.is_trusted() {
             return Vec::new();
         }
-        let is_closed = |id| self.inner.extensions.route(id).is_some_and(|route| !route.is_open_to_guests(id));
+        let is_closed = |id| self.inner.extensions.route(id).is_some_and(|route| self.needs_loan(route, id));
         let mut entities = Vec::new();
         for passed in references {
             if let Passed::Actor { id, keep } = passed
@@ -177,21 +182,47 @@ impl PeerLink {
         entities
     }
 
-    /// Checks the id with which the peer has answered a look-up. A guest can name only its own actors.
+    /// Checks the id with which the peer has answered a look-up. An untrusted peer can name only its own actors.
     pub(crate) fn check_found(&self, id: ActorId) -> Result<ActorId, SystemError> {
         let is_own = id.node() == self.peer() && self.inner.extensions.route(&id).is_none();
-        if is_own || self.guest.is_none() {
+        if is_own || self.is_trusted() {
             Ok(id)
         } else {
             Err(SystemError::UnknownActor { actor: id.to_string().into() })
         }
+    }
+
+    /// Returns `true` if an untrusted peer may pass an id of this route only after this node has sent it.
+    fn needs_loan(&self, route: &dyn Route, id: &ActorId) -> bool {
+        !route.is_open_to_guests(id) && (self.guest.is_some() || route.is_own(&self.inner, id))
+    }
+
+    /// Returns `true` if a peer that has not come as a guest may pass this id. An untrusted server may name the actors of third
+    /// nodes, except where this node would call them with its own rights.
+    fn may_pass(&self, id: &ActorId) -> bool {
+        let inner = &self.inner;
+        if self.is_trusted() || id.node() == self.peer() {
+            return true;
+        }
+        if id.node() == inner.id {
+            return inner.has_given(self.key(), id.instance());
+        }
+        let needs_loan = match inner.extensions.route(id) {
+            Some(route) => self.needs_loan(route, id),
+            None => {
+                inner.guests.by_alias.get(&id.node()).is_some()
+                    || inner.peers.is_trusted(id.node())
+                    || inner.peers.is_member(id.node())
+            }
+        };
+        !needs_loan || inner.lent.get(self.key(), id).is_some()
     }
 }
 
 /// Returns `None` unless the guest may pass this id. Otherwise returns the guest that the actor belongs to, if any does.
 fn passed_by_guest(inner: &Inner, guest: &Arc<Guest>, id: &ActorId) -> Option<Option<Arc<Guest>>> {
     if id.node() == inner.id {
-        if guest.may_reach(inner, id.instance()) { Some(None) } else { None }
+        if !guest.has_left() && inner.has_given(guest.key, id.instance()) { Some(None) } else { None }
     } else if let Some(route) = inner.extensions.route(id) {
         let is_lent = || !guest.has_left() && inner.lent.get(guest.key, id).is_some();
         if route.is_open_to_guests(id) || is_lent() { Some(None) } else { None }

@@ -17,7 +17,7 @@ use crate::{
     protocol::{PeerHello, feature},
 };
 
-/// Returns `true` if the sender of a hello has a listener for guests.
+/// Returns `true` if this node may be a guest of the sender of a hello.
 pub(crate) fn takes_guests(hello: &PeerHello) -> bool {
     hello.features & feature::TAKES_GUESTS != 0
 }

@@ -140,7 +140,7 @@ impl PeerLink {
         let lost = actor_core::NetworkError::new(self.peer, why.to_string());
         self.watches.lose(&Terminated::NodeLost(lost));
         self.inner.references_lost(self, why.has_peer_ended());
-        if self.is_trusted() {
+        if self.guest.is_none() {
             for extension in self.inner.extensions.iter() {
                 extension.peer_lost(self, why);
             }

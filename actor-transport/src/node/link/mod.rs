@@ -36,12 +36,11 @@ use self::{
     writer_turns::WriterTurns,
 };
 use super::{
-    Inner, PeerLink,
+    HandleRole, Inner, PeerLink,
     actors::watches::Watches,
     calls::{
         admission::{Admitted, admit_request},
         callee_versions::CalleeVersions,
-        passing::{Passed, for_guest},
     },
     connect::{
         identity::PeerIdentity,
@@ -51,7 +50,7 @@ use super::{
     guests::Guest,
 };
 use crate::{
-    Limits, Proof,
+    Limits,
     protocol::{Agreed, InboundKey, Session, SessionToken},
     transport::{Receiver, Sender, connection::Carries},
     waiting::wait_for,
@@ -65,41 +64,48 @@ impl PeerLink {
         session_order: SessionOrder,
     ) -> Arc<Self> {
         let inbound = inner.inbound.share();
-        let context = inner.decode_context_for(guest.clone());
-        Arc::new_cyclic(|this| Self {
-            this: this.clone(),
-            number: inner.links_made.fetch_add(1, Ordering::Relaxed) + 1,
-            peer,
-            guest,
-            session_order,
-            oldest_stamp: AtomicU64::new(inner.own_logins.stamp()),
-            inner: inner.clone(),
-            identity: OnceLock::new(),
-            origin: OnceLock::new(),
-            dialed: OnceLock::new(),
-            token: Mutex::default(),
-            caller: OnceLock::new(),
-            context_of_arguments: context.clone().with_memory(inbound.clone()),
-            context,
-            session: SharedSession::new(Session::new(inner.limits.clone()), inbound, inner.outbound.share()),
-            receiver: Mutex::default(),
-            changed: Notify::new(),
-            connection_end: ConnectionEnd::default(),
-            closed: AtomicBool::new(false),
-            peer_has_ended: AtomicBool::new(false),
-            compressed_length_max: AtomicU64::new(inner.limits.message_length_max),
-            arrived: AtomicU64::new(0),
-            request_arrived: AtomicU64::new(0),
-            has_had_cast: AtomicBool::new(false),
-            running: Mutex::default(),
-            running_count: AtomicUsize::new(0),
-            casts: AtomicUsize::new(0),
-            watches: Watches::default(),
-            callee_versions: CalleeVersions::default(),
-            state: Mutex::default(),
-            reader: Mutex::default(),
-            writer: Mutex::default(),
-            writer_turns: WriterTurns::default(),
+        Arc::new_cyclic(|this| {
+            let role = match &guest {
+                Some(guest) => HandleRole::ReadsGuest(guest.clone()),
+                None => HandleRole::ReadsNode(this.clone()),
+            };
+            let context = inner.decode_context_for(Some(role));
+            Self {
+                this: this.clone(),
+                number: inner.links_made.fetch_add(1, Ordering::Relaxed) + 1,
+                peer,
+                guest,
+                is_trusted: AtomicBool::new(false),
+                session_order,
+                oldest_stamp: AtomicU64::new(inner.own_logins.stamp()),
+                inner: inner.clone(),
+                identity: OnceLock::new(),
+                origin: OnceLock::new(),
+                dialed: OnceLock::new(),
+                token: Mutex::default(),
+                caller: OnceLock::new(),
+                context_of_arguments: context.clone().with_memory(inbound.clone()),
+                context,
+                session: SharedSession::new(Session::new(inner.limits.clone()), inbound, inner.outbound.share()),
+                receiver: Mutex::default(),
+                changed: Notify::new(),
+                connection_end: ConnectionEnd::default(),
+                closed: AtomicBool::new(false),
+                peer_has_ended: AtomicBool::new(false),
+                compressed_length_max: AtomicU64::new(inner.limits.message_length_max),
+                arrived: AtomicU64::new(0),
+                request_arrived: AtomicU64::new(0),
+                has_had_cast: AtomicBool::new(false),
+                running: Mutex::default(),
+                running_count: AtomicUsize::new(0),
+                casts: AtomicUsize::new(0),
+                watches: Watches::default(),
+                callee_versions: CalleeVersions::default(),
+                state: Mutex::default(),
+                reader: Mutex::default(),
+                writer: Mutex::default(),
+                writer_turns: WriterTurns::default(),
+            }
         })
     }
 
@@ -254,20 +260,21 @@ impl PeerLink {
     pub(crate) fn attach(
         &self,
         agreed: Agreed,
-        proof: Proof,
-        remote: String,
+        identity: PeerIdentity,
         carries: Carries,
         terms: Terms,
         token: OwnToken,
     ) -> bool {
-        let identity = PeerIdentity::new(&agreed, proof, remote, carries.process, self.guest.is_some());
         if identity.proven_name().is_some() {
             self.inner.peers.set_proven(self.key());
         }
+        let is_trusted = !identity.is_guest();
+        let own_addresses = self.addresses_after_hello(&identity, terms.side);
         let attached = self.with(|session| {
             if session.is_attached() || session.is_closed() {
                 return false;
             }
+            self.is_trusted.store(is_trusted, Ordering::Release);
             if let Some(limits) = terms.limits(&self.inner.limits) {
                 session.set_limits(limits);
             }
@@ -283,13 +290,18 @@ impl PeerLink {
             let of_user = CallScope::from_links(metadata, Some(peer.clone()));
             let _ = self.caller.set(of_user.unwrap_or_else(|| CallScope::of_peer(peer)));
             let _ = self.identity.set(identity);
+            if !own_addresses.is_empty() {
+                session.introduce(self.inner.id, &own_addresses);
+            }
+            self.end_waiting_introductions(session);
             session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
             session.set_costly_writes(carries.has_costly_writes);
             self.compressed_length_max.store(session.compressed_length_max(), Ordering::Relaxed);
             true
         });
         self.changed.notify_waiters();
-        if attached && self.is_trusted() {
+        if attached && self.guest.is_none() {
+            self.inner.peers.set_trusted(self.peer, is_trusted);
             for extension in self.inner.extensions.iter() {
                 extension.peer_connected(self);
             }
@@ -403,18 +415,6 @@ impl PeerLink {
         self.session.peek(|session| session.next_timeout())
     }
 
-    /// Returns `false` if the peer is a guest that was not given this actor of the node.
-    pub(crate) fn may_reach(&self, instance: u64) -> bool {
-        self.guest.as_ref().is_none_or(|guest| guest.may_reach(&self.inner, instance))
-    }
-
-    /// Returns the list with which `noting_into` begins a message for the peer. For a guest, it marks the message, so that
-    /// references and errors are encoded as a guest may see them.
-    #[inline]
-    pub(crate) fn first_notes(&self) -> Option<Vec<Passed>> {
-        Some(for_guest(self.guest.as_ref()?.alias))
-    }
-
     /// Checks that the peer may call a method or constructor.
     ///
     /// # Errors
@@ -430,21 +430,19 @@ impl PeerLink {
         admit_request(self, method)
     }
 
-    /// Calls the `authorize` hook. Without a hook, peers without a certificate on a transport that uses certificates
-    /// may do only what is `public`. All other peers may do everything. No hook gives a guest more than what is `public`.
+    /// Checks the peer's trust, and calls the `authorize` hook. No hook gives a guest more than what is `public`.
     pub(crate) fn authorize(&self, method: &MethodInfo, public: bool) -> Result<(), SystemError> {
         // Each arm either allows the method, or gives the text that follows its name in the error.
         let why = match (self.identity.get(), &self.inner.authorize) {
             (None, _) => "",
-            _ if !public && self.guest.is_some() => ": guests may only look up, call and watch actors",
+            _ if !public && !self.is_trusted() => return Err(self.lacks_trust(method.name())),
             // A panic must not end the task that serves all calls of this peer.
             (Some(peer), Some(authorize)) => match catch_panic(|| authorize(peer, method)) {
                 Ok(true) => return Ok(()),
                 Ok(false) => "",
                 Err(_) => ": the `authorize` hook of the node asked has panicked",
             },
-            (Some(peer), None) if public || !peer.is_stranger() => return Ok(()),
-            (Some(_), None) => ": peers without a certificate need an `authorize` hook that allows it",
+            (Some(_), None) => return Ok(()),
         };
         Err(SystemError::Unauthorized { why: format!("{}{why}", method.name()).into() })
     }

@@ -179,9 +179,8 @@ fn stall_max(link: &PeerLink) -> Duration {
 /// which means that it keeps pinging at the usual rate.
 fn is_depended_on(link: &PeerLink) -> bool {
     let inner = &link.inner;
-    let is_guest = false;
     // Without an address, this node cannot be reached by a peer that calls it back.
-    let is_called_back = inner.addresses_for(is_guest).is_empty() && inner.lent.has(link.key());
+    let is_called_back = inner.connector.shown_to_trusted.is_empty() && inner.lent.has(link.key());
     // A connection that the program has made is costly to replace, or cannot be replaced at all.
     is_called_back
         || link.made_by() != MadeBy::Node

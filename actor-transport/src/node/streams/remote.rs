@@ -27,7 +27,7 @@ use crate::{
             encoded::EncodedItems,
             passing::{
                 Arriving, BATCH_TIME_MAX, Departing, ItemBatch, ItemSource, Passed, SentStream, StreamInput, is_noting,
-                note, note_departing, noting_into,
+                note, note_departing, noting_for,
             },
         },
         link::shared_session::SentBy,
@@ -254,10 +254,11 @@ impl ItemSender {
         // The names of entities follow the items, and have to fit into a message with them.
         room.bytes = room.bytes.min(room.item_bytes_max.div_ceil(8));
         let Self { source, items, link, .. } = self;
-        let mut references = link.first_notes();
+        let mut references = None;
         let mut long_items = link.long_items();
-        let filled =
-            noting_into(&mut references, || ItemBatch::fill(items, &mut **source, cx, room, now, &mut long_items));
+        let filled = noting_for(link.audience(), &mut references, || {
+            ItemBatch::fill(items, &mut **source, cx, room, now, &mut long_items)
+        });
         let filled = filled.unwrap_or_else(|message| {
             let message = if link.inner.settings.send_panic_text { message } else { None };
             items.end = Some(Err(SystemError::Panicked { method: source.name().into(), message }));

@@ -29,7 +29,7 @@ use super::{
     other_systems::{ON_OTHER_SYSTEM, ReceivedItems, read_place},
     remote::{DecodeItems, Reading, StreamTicket, note_endless},
 };
-use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_guest, noting};
+use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_stranger, noting};
 
 /// A stream that can be an argument or a result of a distributed method.
 ///
@@ -370,7 +370,7 @@ impl<T: Serialize + DeserializeOwned + 'static> ItemEncoder<T> {
 
 impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for ItemEncoder<T> {
     fn poll_encode(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
-        if self.is_named.load(Ordering::Relaxed) || is_for_guest() {
+        if self.is_named.load(Ordering::Relaxed) || is_for_stranger() {
             return self.poll_slowly(cx, batch);
         }
         let encoder = Postcard::encoder::<T>();
