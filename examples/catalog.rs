@@ -69,7 +69,7 @@ pub(crate) async fn start_server(builder: NodeBuilder) -> Result<Node, Box<dyn E
     let mut limits = Limits::default();
     limits.queue_time_max = Duration::from_millis(500);
     let login = Login { users: HashMap::from([(TOKEN, "shop")]) };
-    let node = builder.limits(limits).guests().intercept(login).start().await?;
+    let node = builder.limits(limits).intercept(login).start().await?;
 
     let prices = HashMap::from([("tea", 350), ("milk", 120)]);
     let shelf = Shelf { prices: Arc::new(prices) };

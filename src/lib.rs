@@ -257,8 +257,8 @@
 //! program. That reference outlives restarts of the server. Further references usually arrive as arguments and results. So
 //! do [streams](Streaming), for data that is large or arrives over time.
 //!
-//! Plain TCP is for one machine. Between machines, use certificates: see [`security`]. A node trusts its peers with all its
-//! actors, so accept strangers as [guests](NodeBuilder::guests). A client can also be a web page in Rust: see [`Pages`].
+//! Plain TCP is for one machine. Between machines, use certificates: see [`security`]. A peer can only call, unless the node
+//! [trusts](NodeBuilder::trust) it. A client can also be a web page in Rust: see [`Pages`].
 //!
 //! # Testing
 //!
@@ -312,7 +312,8 @@
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let contacts: Option<&str> = None;
-//! let node = Node::builder().name("node0").listen("tcp://127.0.0.1:0").join(contacts).start().await?;
+//! let builder = Node::builder().name("node0").listen("tcp://127.0.0.1:0").join(contacts);
+//! let node = builder.trust(|_| true).start().await?;
 //! let view = node.cluster().wait_until(|view| view.named("node0").is_some(), Duration::from_secs(5)).await?;
 //! println!("{} nodes are alive", view.alive());
 //!

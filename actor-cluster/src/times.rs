@@ -19,7 +19,7 @@ use actor_core::SystemError;
 /// times.probe_time = Duration::from_millis(900);
 /// times.suspicion = Duration::from_secs(12);
 /// times.shown_after = Duration::from_secs(6);
-/// let builder = Node::builder().membership(Gossip::with_times(times)).join(["tcp://10.0.0.1:5301"]);
+/// let builder = Node::builder().trust(|_| true).membership(Gossip::with_times(times));
 /// # drop(builder);
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]

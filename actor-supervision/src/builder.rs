@@ -86,7 +86,7 @@ impl<S> SupervisorBuilder<S> {
 
     /// Lets other nodes use the supervisor: list, start and stop its children, stop it, link to it, and watch it.
     ///
-    /// Without this they cannot, even with a reference. `NodeBuilder::authorize` still decides which peer may do what.
+    /// Without this they cannot, even with a reference. Only a peer that the node trusts may stop it or link to it.
     /// Each supervisor below this one has to be opened separately.
     ///
     /// The node's hooks see the supervisor's methods with the prefix `actor_supervision::Supervisor::`.

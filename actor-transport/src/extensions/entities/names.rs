@@ -12,7 +12,7 @@ pub(crate) fn label(kind: &str) -> String {
 }
 
 /// The label of members that host entities and read a ledger from the store's entries. Its value is that record's format.
-/// Peers keep ledgers inside their rows while a host lacks it.
+/// Only nodes of 0.1.7 read it: they keep ledgers inside their rows while a host lacks it.
 pub(crate) const FORMAT_LABEL: (&str, &str) = ("entities/", "5");
 
 /// The label of a type whose store belongs to a single node.

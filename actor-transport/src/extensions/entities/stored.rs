@@ -65,8 +65,8 @@ impl Node {
 
 /// The stored entities of one type: see [`Node::stored_entities`], and [`Node::entity_keys`] for an example.
 ///
-/// Any node can use this, if it can call the entities. The node that runs an entity serves the request, if its
-/// [`authorize`](crate::NodeBuilder::authorize) hook allows it. No method or hook of the entity runs.
+/// The node that runs an entity serves the request, if it [trusts](crate::NodeBuilder::trust) this node and its hooks
+/// allow it. No method or hook of the entity runs.
 ///
 /// An export, an import and a deletion unload the entity once its running method has ended. Calls wait meanwhile. A
 /// request is not repeated if it may have had an effect. The [outcome](SystemError::outcome) of its error tells that.

@@ -38,10 +38,10 @@ impl Server {
         }
     }
 
-    /// Removes the claims that would give a server behind a proxy more than an anonymous peer has.
+    /// Removes the claims that would give a server behind a proxy more than a guest has.
     pub(super) fn restrict(self, hello: &mut PeerHello) {
         if self == Self::BehindProxy {
-            // At its own listeners, it would be trusted, and the calls would not be encrypted.
+            // At its own listeners, it might be trusted, and the calls would not be encrypted.
             hello.addresses.retain(|address| address.starts_with("wss://"));
             // So it cannot claim to have lost a session that has begun since the check (see `tokens::has_lost`).
             hello.expected = None;
