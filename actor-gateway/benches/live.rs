@@ -198,7 +198,10 @@ fn percentile(mut times: Vec<Duration>, percent: usize) -> f64 {
 async fn serve(kind: &str) {
     let node = Node::builder().entities::<Room>(MemoryStore::new()).start().await.unwrap();
     if kind == "gateway" {
-        let gateway = Gateway::new(&node).expose_entities::<Room>("rooms").admit(async |request: &mut Admission| {
+        let gateway = Gateway::new(&node)
+            .expose_entities::<Room>("rooms")
+            .expose_methods("rooms", ["change", "visit", "topic", "counts"]);
+        let gateway = gateway.admit(async |request: &mut Admission| {
             request.set_metadata("user", request.client().address());
             Ok(())
         });

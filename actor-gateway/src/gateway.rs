@@ -32,9 +32,8 @@ const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 
 
 /// A server through which programs in other languages call the actors of a node: with gRPC, and with HTTP and JSON.
 ///
-/// Callers reach the actors that are [registered](Node::register) under a name, and no others. On a loopback address,
-/// all of them are exposed, because only programs on the same machine can connect. On any other address, only the names
-/// are exposed that [`expose`](Self::expose) lists. Actors that are spawned with `SpawnOptions::local_only` are never
+/// Clients reach only the actors that you list, with [`expose`](Self::expose) or one of its variants. That also holds on a
+/// loopback address, because a proxy can make it public. Actors that are spawned with `SpawnOptions::local_only` are never
 /// exposed.
 ///
 /// An actor that is registered as `greeter` is the gRPC service `greeter.Greeter`, and its method `say_hello` is
@@ -86,22 +85,20 @@ impl Gateway {
         }
     }
 
-    /// Exposes the actor that is registered under this name, now or later. Call it once for each name.
-    ///
-    /// All actors whose names are not listed become unreachable, on loopback addresses, too.
+    /// Exposes the actor that is [registered](Node::register) under this name, now or later. Call it once for each name.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("access.md"))]
     #[must_use]
     pub fn expose(mut self, name: impl Into<String>) -> Self {
-        self.settings.exposed.get_or_insert_default().insert(name.into());
+        self.settings.exposed.insert(name.into());
         self
     }
 
-    /// Exposes an actor under this name by a reference to it. The actor may live on any node, or be an entity.
+    /// Exposes an actor under this name by a reference to it. The actor may live on any node.
     ///
     /// The calls of all clients carry the reference's [credential](ActorRef::with_credential).
     ///
-    /// All actors whose names are not listed become unreachable, as with [`expose`](Self::expose).
+    /// An entity also needs [`expose_methods`](Self::expose_methods).
     #[must_use]
     pub fn expose_actor<A: MethodList<System = Node> + ?Sized>(
         self,
@@ -117,6 +114,8 @@ impl Gateway {
     ///
     /// With `move || registry.find("printer")`, callers reach the actor that has a name in the cluster, wherever it runs. The
     /// `Registry` keeps the node open until the gateway is stopped or [`Node::shutdown`] is called.
+    ///
+    /// If `find` returns an entity, clients reach it only with [`expose_methods`](Self::expose_methods).
     #[must_use]
     pub fn expose_found<A: MethodList<System = Node> + ?Sized>(
         mut self,
@@ -126,7 +125,6 @@ impl Gateway {
         let name = name.into();
         self.settings.entities.remove(&name);
         self.settings.references.insert(name, Arc::new(move || find().map(AnyRef::new)));
-        self.settings.exposed.get_or_insert_default();
         self
     }
 
@@ -135,8 +133,7 @@ impl Gateway {
     /// With the name `rooms`, a method is `POST /rooms/{key}/{method}`. One with `&self` also takes `GET`, and is live with
     /// `Accept: text/event-stream`. In gRPC, each request has the field `key`.
     ///
-    /// Unless the gateway listens on a loopback address, it also needs [`admit`](Self::admit). All actors whose names are
-    /// not listed become unreachable, as with [`expose`](Self::expose).
+    /// The gateway does not start without [`expose_methods`](Self::expose_methods) for this name, and [`admit`](Self::admit).
     ///
     /// A request with the header `Idempotency-Key` takes effect once. If the hook sets no `user`, the keys of callers
     /// are told apart by its other metadata, or else by their tokens. A new key fails with 503 if its user has reached
@@ -161,8 +158,11 @@ impl Gateway {
         gateway
     }
 
-    /// Exposes only these methods of the actor or the entities that are exposed under `name`. Without a list, all
-    /// methods are exposed, also those that are meant for other actors. Several lists for one name add up.
+    /// Exposes only these methods of the actor or the entities that are exposed under `name`. Several lists for one name
+    /// add up.
+    ///
+    /// Entities need a list, because some of their methods are meant only for the posts of other entities. Any other actor
+    /// exposes all of its methods without one.
     ///
     /// The other methods look to clients as if they did not exist, in all protocols and descriptions.
     ///
@@ -224,9 +224,11 @@ impl Gateway {
         self
     }
 
-    /// Serves an existing gRPC service with the actor that is exposed under this name. An actor may serve several.
+    /// Serves an existing gRPC service with the actor that is registered or exposed under this name. An actor may serve
+    /// several.
     ///
-    /// The actor then has no generated gRPC service. HTTP and JSON stay as they are.
+    /// This exposes only the methods of that service, and only in gRPC. For HTTP and JSON, also [`expose`](Self::expose) the
+    /// name. The actor has no generated gRPC service in either case.
     #[must_use]
     pub fn contract(mut self, name: impl Into<String>, contract: GrpcContract) -> Self {
         self.settings.contracts.push((name.into(), contract));
@@ -426,10 +428,9 @@ impl Gateway {
     ///   generated for it is invalid.
     /// - [`GatewayError::EmptyToken`] if a bearer token is empty, or all of them are only white space.
     /// - [`GatewayError::Origin`] if an [allowed origin](Self::allow_origin) is not a site.
-    /// - [`GatewayError::NothingExposed`] if other machines can reach the address, and no name was
-    ///   [exposed](Self::expose).
-    /// - [`GatewayError::NoAdmission`] if other machines can reach the address, and entities are exposed without
-    ///   [`admit`](Self::admit).
+    /// - [`GatewayError::NothingExposed`] if no name is [exposed](Self::expose), or has a contract.
+    /// - [`GatewayError::NoAdmission`] if entities are exposed by key without [`admit`](Self::admit).
+    /// - [`GatewayError::NoMethods`] if an entity is exposed without [`expose_methods`](Self::expose_methods).
     /// - [`GatewayError::UnknownMethod`] if a [listed method](Self::expose_methods) does not exist.
     ///
     /// # Panics
@@ -446,7 +447,7 @@ impl Gateway {
         let tls = Tls::Off;
         let listener = TcpListener::bind(address).await.map_err(GatewayError::Listen)?;
         let address = listener.local_addr().map_err(GatewayError::Listen)?;
-        let shared = self.start(address)?;
+        let shared = self.start()?;
         let (stop, stopping) = watch::channel(false);
         let leases = shared.leases.clone();
         let task = tokio::spawn(server::serve(listener, tls.clone(), shared, stopping));
@@ -463,7 +464,7 @@ impl Gateway {
     /// server can limit connections that send the gateway no request, and those of HTTP/2.
     ///
     /// # Errors
-    /// Those of [`serve`](Self::serve), for an address that other machines can reach.
+    /// Those of [`serve`](Self::serve).
     ///
     /// # Panics
     /// Outside of a tokio runtime.
@@ -478,34 +479,35 @@ impl Gateway {
     /// ```
     pub fn into_service(mut self) -> Result<GatewayService, GatewayError> {
         self.settings.access.is_mounted = true;
-        self.start(ANYWHERE).map(GatewayService::new)
+        self.start().map(GatewayService::new)
     }
 
     /// Returns a client for all exposed methods: one TypeScript file without dependencies, as `GET /client.ts` does.
     #[doc = include_str!("client.md")]
     #[must_use]
     pub fn typescript(&self) -> String {
+        if self.settings.exposed.is_empty() && self.settings.references.is_empty() {
+            tracing::warn!("the TypeScript client has no methods: call `expose` with the name of each actor");
+        }
         let mut settings = self.settings.clone();
         settings.access.authorize = None;
         let shared = Shared::new(self.node.clone(), settings, None);
         typescript::client(&http::list(&shared, &Client::new(self.node.id(), ANYWHERE)))
     }
 
-    /// Checks the settings for a gateway at this address, and builds the state that its connections share.
-    fn start(self, address: SocketAddr) -> Result<Arc<Shared>, GatewayError> {
+    /// Checks the settings, and builds the state that its connections share.
+    fn start(self) -> Result<Arc<Shared>, GatewayError> {
         let Self { node, settings, .. } = self;
-        let is_public = !address.ip().is_loopback();
         if settings.access.has_empty_token() {
             return Err(GatewayError::EmptyToken);
         }
         if let Some(origin) = settings.access.bad_site() {
             return Err(GatewayError::Origin { origin: origin.into() });
         }
-        if is_public && settings.exposed.is_none() {
-            return Err(GatewayError::NothingExposed { address });
+        if settings.exposed.is_empty() && settings.references.is_empty() && settings.contracts.is_empty() {
+            return Err(GatewayError::NothingExposed);
         }
-        if is_public
-            && settings.hook.is_none()
+        if settings.hook.is_none()
             && let Some(name) = settings.entities.keys().next()
         {
             return Err(GatewayError::NoAdmission { name: name.clone() });
@@ -513,6 +515,9 @@ impl Gateway {
         let hook = settings.hook.as_ref().map(HookThreads::start).transpose().map_err(GatewayError::Listen)?;
         let shared = Shared::new(node, settings, hook);
         check_listed_methods(&shared)?;
+        if let Some(name) = shared.catalog.entity_without_list() {
+            return Err(GatewayError::NoMethods { name });
+        }
         shared.catalog.check().map_err(|(service, why)| GatewayError::Contract { service, why })?;
         shared.counters.note_start(&REFUSALS);
         Ok(shared)
@@ -521,11 +526,11 @@ impl Gateway {
 
 /// Finds spelling mistakes in the lists of methods. One in a name would leave all methods of the actor exposed.
 fn check_listed_methods(shared: &Shared) -> Result<(), GatewayError> {
-    let Settings { exposed, references, access, .. } = &shared.settings;
-    for (name, listed) in &access.methods {
-        let is_exposed = references.contains_key(name) || exposed.as_ref().is_none_or(|names| names.contains(name));
+    let settings = &shared.settings;
+    for (name, listed) in &settings.access.methods {
+        let is_exposed = settings.exposes(name) || settings.has_contract(name);
         // An actor may be registered later.
-        let known = shared.catalog.actor(name).map(|actor| actor.methods());
+        let known = shared.catalog.grpc_actor(name).map(|actor| actor.methods());
         let exists =
             |method: &str| known.as_ref().is_none_or(|all| all.iter().any(|(info, _)| info.method() == method));
         if let Some(method) = listed.iter().find(|method| !is_exposed || !exists(method)) {
@@ -563,7 +568,7 @@ impl GatewayHandle {
     }
 
     /// Ends the open streams of a user at this gateway, and returns their number. Call it after the user has logged out or
-    /// lost a right. `user` is the metadata of that name.
+    /// lost a right. `user` is the metadata of that name. A stream whose login is still in flight ends, too, but is not counted.
     ///
     /// The streams take no further item from their actors, and fail with 401. Generated clients then subscribe again, so the
     /// [hook](Gateway::admit) decides about each anew. Other gateways notice when they
@@ -638,16 +643,23 @@ pub enum GatewayError {
         /// The methods and fields that do not fit.
         why: String,
     },
-    /// Other machines can reach the address, so the actors have to be chosen by name.
-    #[error("other machines can reach {address}: call `expose` with the name of each actor that they may use")]
-    NothingExposed {
-        /// The address that was asked for.
-        address: SocketAddr,
-    },
-    /// Other machines can reach the gateway, and could read, change and create any entity of a type.
-    #[error("other machines can reach the entities `{name}`: call `admit` with a hook that decides who may use which")]
+    /// The gateway has neither an [exposed](Gateway::expose) name nor a [contract](Gateway::contract).
+    #[error("the gateway exposes nothing: call `expose` with the name of each actor that its clients may use")]
+    NothingExposed,
+    /// Any client could read, change and create any entity of a type.
+    #[error(
+        "any client could reach all of the entities `{name}`: call `admit` with a hook that decides who may use which"
+    )]
     NoAdmission {
         /// The name under which they are exposed.
+        name: String,
+    },
+    /// Clients could call the methods of an entity that are meant for the posts of other entities.
+    #[error(
+        "`{name}` exposes an entity, whose methods may be meant for posts: list those for clients with `expose_methods`"
+    )]
+    NoMethods {
+        /// The name under which the entity, or the type of entities, is exposed.
         name: String,
     },
     /// [`Gateway::expose_methods`] lists a method that the actor does not have, or a name that is not exposed.

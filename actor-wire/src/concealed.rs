@@ -1,8 +1,8 @@
-//! Keeps the addresses of backends and stores out of the errors that strangers are sent.
+//! Keeps the addresses of backends and stores, and the causes of a `TextError`, out of the errors that strangers are sent.
 //!
 //! An error may be anywhere in a user's value, so this happens while its texts are serialized.
 
-use std::sync::OnceLock;
+use std::{borrow::Cow, cell::Cell, sync::OnceLock};
 
 use serde::Serializer;
 
@@ -10,12 +10,33 @@ const NOT_SHOWN: &str = "(not shown)";
 
 static IS_CONCEALED: OnceLock<fn() -> bool> = OnceLock::new();
 
+thread_local! {
+    /// The whole text of the latest error that was shortened, for the server's log.
+    static SHORTENED: Cell<Option<String>> = const { Cell::new(None) };
+}
+
 /// Sets the function that returns `true` while this thread encodes a message for a stranger. Only the first call counts.
 pub fn conceal_addresses_if(is_for_stranger: fn() -> bool) {
     IS_CONCEALED.get_or_init(|| is_for_stranger);
 }
 
-fn is_concealed() -> bool {
+/// Runs `encode`. If that leaves out a part of a `TextError`, also returns the error's text with all of its causes.
+pub fn with_shortened_error<R>(encode: impl FnOnce() -> R) -> (R, Option<String>) {
+    replace_shortened(None);
+    let encoded = encode();
+    (encoded, replace_shortened(None))
+}
+
+pub(crate) fn note_shortened(whole: String) {
+    replace_shortened(Some(whole));
+}
+
+fn replace_shortened(whole: Option<String>) -> Option<String> {
+    // The destructor of another thread-local may send a reply.
+    SHORTENED.try_with(|shortened| shortened.replace(whole)).ok().flatten()
+}
+
+pub(crate) fn is_concealed() -> bool {
     IS_CONCEALED.get().is_some_and(|is_concealed| is_concealed())
 }
 
@@ -37,12 +58,15 @@ pub(crate) fn refusal<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok,
 
 /// Writes a text that may quote another error. All that follows an address is left out, because it may name the host again.
 pub(crate) fn from_address_on<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    if is_concealed()
-        && let Some(start) = address_start(text)
-    {
-        return serializer.serialize_str(&[&text[..start], NOT_SHOWN].concat());
+    if is_concealed() { serializer.serialize_str(&up_to_address(text)) } else { serializer.serialize_str(text) }
+}
+
+/// Returns a text without its first address, and without all that follows.
+pub(crate) fn up_to_address(text: &str) -> Cow<'_, str> {
+    match address_start(text) {
+        Some(start) => [&text[..start], NOT_SHOWN].concat().into(),
+        None => text.into(),
     }
-    serializer.serialize_str(text)
 }
 
 /// Returns the position of the first address of the form `scheme://rest`.

@@ -82,7 +82,7 @@ pub use self::{
 pub use self::{
     clock::{FOR_EVER, after},
     codec::{Described, JsonForms, KeptMessage, ParameterType, Piece},
-    concealed::conceal_addresses_if,
+    concealed::{conceal_addresses_if, with_shortened_error},
     entity_names::{EntityNames, NameTable},
     error::system_error,
     future::{now_or_never, store_waker, wake},

@@ -8,6 +8,8 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+use crate::concealed;
+
 /// The maximum number of causes. A longer chain loses causes in the middle, never the root.
 const CAUSES_MAX: usize = 128;
 /// How many sources of an error are followed. They may form a cycle.
@@ -29,6 +31,9 @@ const SOURCES_MAX: usize = 65_536;
 ///
 /// The [`source`](Error::source)s of a `TextError` have the texts of the original's. `{:#}` prints all of them on one line. Of
 /// more than 128 causes, it keeps the first ones and the root.
+///
+/// Guests and the clients of a gateway get only the outermost text, up to the first address such as `postgres://..`. The server
+/// logs the whole error of such a call, at most once a minute for each method.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Flat", into = "Flat")]
 pub struct TextError {
@@ -119,8 +124,16 @@ struct Flat {
 
 impl From<TextError> for Flat {
     fn from(error: TextError) -> Self {
+        let io_kind = error.io_kind.map(|kind| format!("{kind:?}"));
+        if concealed::is_concealed() {
+            let text = concealed::up_to_address(&error.text).into_owned();
+            if error.source.is_some() || text != error.text {
+                concealed::note_shortened(format!("{error:#}"));
+            }
+            return Self { text, causes: Vec::new(), io_kind };
+        }
         let causes = error.causes().map(Into::into).collect();
-        Self { text: error.text, causes, io_kind: error.io_kind.map(|kind| format!("{kind:?}")) }
+        Self { text: error.text, causes, io_kind }
     }
 }
 

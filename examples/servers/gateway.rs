@@ -43,13 +43,13 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     // `.ci/examples` sets this, and needs an example that ends.
     if std::env::var_os("EXAMPLES_END").is_some() {
-        let gateway = Gateway::new(&node).serve("127.0.0.1:0").await?;
+        let gateway = Gateway::new(&node).expose("greeter").serve("127.0.0.1:0").await?;
         println!("{COMMANDS}");
         println!("{}", request(gateway.address(), r#"{"name": "world"}"#).await?);
         gateway.stop().await;
         return Ok(());
     }
-    Gateway::new(&node).serve("127.0.0.1:8080").await?;
+    Gateway::new(&node).expose("greeter").serve("127.0.0.1:8080").await?;
     println!("{COMMANDS}\nPress Ctrl+C to stop.");
     tokio::signal::ctrl_c().await?;
     Ok(())

@@ -76,7 +76,8 @@ async fn the_console_and_the_metrics_show_the_sockets_subscribers_and_refusals_o
     let other = listening("other").start().await.unwrap();
     other.connect(front.address()).await.unwrap();
     front.register("ticker", &front.spawn(Ticker)).unwrap();
-    let gateway = Gateway::new(&front).bearer_token("secret").streams_max(1).serve("127.0.0.1:0").await.unwrap();
+    let gateway =
+        Gateway::new(&front).expose("ticker").bearer_token("secret").streams_max(1).serve("127.0.0.1:0").await.unwrap();
     let mut clients = Vec::new();
     for head in [
         "GET /socket HTTP/1.1\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: a",

@@ -3,7 +3,7 @@
 use std::{fmt::Display, time::Duration};
 
 use actor_core::{Outcome, Schema, SystemError};
-use actor_transport::Encoded;
+use actor_transport::{__private::text_for_stranger, Encoded};
 use axum::{
     body::{Body, Bytes},
     http::{HeaderName, HeaderValue, Response, StatusCode, header},
@@ -150,7 +150,7 @@ impl Failure {
                 Outcome::Executed => Code::Internal,
             },
         };
-        let failure = Self { outcome, name: name_of_cursor_error(error), ..Self::new(code, error) };
+        let failure = Self { outcome, name: name_of_cursor_error(error), ..Self::new(code, text_for_stranger(error)) };
         match (error, error.retry_after()) {
             (_, Some(pause)) => failure.retry_after(pause),
             (SystemError::Overloaded { .. }, None) => failure.retry_soon(),

@@ -13,7 +13,7 @@ use std::{
     sync::{Arc, Mutex, OnceLock, PoisonError, RwLock},
 };
 
-use actor_core::{ActorId, MethodInfo, catch_panic};
+use actor_core::{ActorId, LogLimit, MethodInfo, catch_panic};
 use actor_transport::{NamedActor, Node};
 use prost_reflect::ServiceDescriptor;
 use tonic::Code;
@@ -46,6 +46,8 @@ pub(crate) struct Catalog {
     /// The actor's name that first got each generated service name. It keeps it if another name, such as `job_queue`
     /// beside `job-queue`, would get the same one.
     claims: Mutex<HashMap<String, String>>,
+    /// Limits the warnings about entities that have no list of methods.
+    unlisted_lines: LogLimit,
 }
 
 /// An actor, as its gRPC clients see it.
@@ -73,14 +75,20 @@ pub(crate) struct Target {
 
 impl Catalog {
     pub(crate) fn new(node: Node, settings: &Settings) -> Self {
-        Self { node, settings: settings.clone(), known: RwLock::default(), claims: Mutex::default() }
+        Self {
+            node,
+            settings: settings.clone(),
+            known: RwLock::default(),
+            claims: Mutex::default(),
+            unlisted_lines: LogLimit::default(),
+        }
     }
 
     /// Checks all contracts, and the generated descriptors. Fails with the name of a service, and what does not fit.
     pub(crate) fn check(&self) -> Result<(), (String, String)> {
         let mut served = HashSet::new();
         for (name, contract) in &self.settings.contracts {
-            let actor = self.actor(name);
+            let actor = self.grpc_actor(name);
             let checked = if !served.insert(&contract.name) {
                 Err("it is served twice".into())
             } else if self.settings.entities.contains_key(name) {
@@ -91,14 +99,14 @@ impl Catalog {
                 // Such an actor may appear later.
                 contract.service().map(drop)
             } else {
-                Err(format!("no actor is exposed as `{name}`"))
+                Err(format!("no actor is registered or exposed as `{name}`"))
             };
             checked.map_err(|why| (contract.name.clone(), why))?;
         }
         // Generating a descriptor for one actor of each type is enough. The hashes of its methods identify the type.
         let mut types = HashSet::new();
         for (full_name, name) in self.service_names() {
-            if let Some(actor) = self.actor(&name)
+            if let Some(actor) = self.grpc_actor(&name)
                 && types.insert(actor.methods().iter().map(|(info, _)| info.hash()).collect::<Vec<_>>())
                 && let Ok(service) = self.describe(&full_name, &name, &actor)
             {
@@ -108,22 +116,26 @@ impl Catalog {
         Ok(())
     }
 
-    /// Returns the exposed actor with this name.
-    pub(crate) fn actor(&self, name: &str) -> Option<NamedActor> {
-        match self.settings.references.get(name) {
-            Some(find) => {
-                let found = catch_panic(|| find()).ok()?;
-                Some(self.node.referenced(&found?))
-            }
-            None if !self.is_exposed(name) => None,
-            None => self.node.registered(name),
-        }
+    /// Returns the name of an exposed entity that has no list of methods, if there is one.
+    pub(crate) fn entity_without_list(&self) -> Option<String> {
+        let names = self.settings.exposed.iter().chain(self.settings.references.keys());
+        names.cloned().find(|name| self.find(name).is_some_and(|actor| self.lacks_list(name, &actor)))
     }
 
-    /// Returns the names of all exposed actors.
+    /// Returns the exposed actor with this name.
+    pub(crate) fn actor(&self, name: &str) -> Option<NamedActor> {
+        if self.settings.exposes(name) { self.find_checked(name) } else { None }
+    }
+
+    /// Returns the actor with this name that gRPC reaches: an exposed one, or one that only serves a contract.
+    pub(crate) fn grpc_actor(&self, name: &str) -> Option<NamedActor> {
+        if self.settings.exposes(name) || self.settings.has_contract(name) { self.find_checked(name) } else { None }
+    }
+
+    /// Returns the names of all exposed actors, in alphabetical order.
     pub(crate) fn names(&self) -> Vec<String> {
-        let exposed = self.node.registered_names().into_iter().filter(|name| self.is_exposed(name));
-        let sorted: BTreeSet<_> = exposed.chain(self.settings.references.keys().cloned()).collect();
+        let registered = self.settings.exposed.iter().filter(|name| self.node.registered(name).is_some());
+        let sorted: BTreeSet<_> = registered.chain(self.settings.references.keys()).cloned().collect();
         sorted.into_iter().collect()
     }
 
@@ -148,12 +160,12 @@ impl Catalog {
     pub(crate) fn target(&self, client: &Client, path: &str) -> Result<Target, Failure> {
         let unknown = || Failure::new(Code::Unimplemented, format_args!("the gateway exposes no method `{path}`"));
         let (full_name, rpc) = path.rsplit_once('/').ok_or_else(unknown)?;
-        let known = self.known(full_name).and_then(|service| Some((self.actor(&service.name)?, service)));
+        let known = self.known(full_name).and_then(|service| Some((self.grpc_actor(&service.name)?, service)));
         let (actor, service) = match known {
             Some((actor, service)) if actor.id() == service.id => (actor, service),
             _ => {
                 let name = self.owner(full_name).ok_or_else(unknown)?;
-                let actor = self.actor(&name).ok_or_else(unknown)?;
+                let actor = self.grpc_actor(&name).ok_or_else(unknown)?;
                 let service = self.describe(full_name, &name, &actor).map_err(|_| unknown())?;
                 (actor, service)
             }
@@ -169,8 +181,28 @@ impl Catalog {
         }
     }
 
-    fn is_exposed(&self, name: &str) -> bool {
-        self.settings.exposed.as_ref().is_none_or(|exposed| exposed.contains(name))
+    /// Returns the actor that has this name at the moment, unless it is an entity without a list of methods.
+    ///
+    /// The start of the gateway finds most of those, but the function of `expose_found` may return one later.
+    fn find_checked(&self, name: &str) -> Option<NamedActor> {
+        let actor = self.find(name)?;
+        if !self.lacks_list(name, &actor) {
+            return Some(actor);
+        }
+        if let Some(line) = self.unlisted_lines.admit(name) {
+            tracing::warn!(actor = name, skipped = line.skipped, "an entity is not exposed without `expose_methods`");
+        }
+        None
+    }
+
+    fn find(&self, name: &str) -> Option<NamedActor> {
+        let Some(find) = self.settings.references.get(name) else { return self.node.registered(name) };
+        let found = catch_panic(|| find()).ok()?;
+        Some(self.node.referenced(&found?).exposed_as(name))
+    }
+
+    fn lacks_list(&self, name: &str, actor: &NamedActor) -> bool {
+        actor.id().is_entity() && !self.settings.access.methods.contains_key(name)
     }
 
     /// Returns a service from the cache. The caller has to check whether it is stale.
@@ -187,8 +219,7 @@ impl Catalog {
     fn service_names(&self) -> BTreeMap<String, String> {
         let contracts = self.settings.contracts.iter();
         let names = self.names();
-        let mut all: BTreeMap<_, _> =
-            contracts.clone().map(|(name, contract)| (contract.name.clone(), name.clone())).collect();
+        let mut all: BTreeMap<_, _> = contracts.map(|(name, contract)| (contract.name.clone(), name.clone())).collect();
         let mut claims = actor_wire::lock(&self.claims);
         // Forget the claims of actors that are gone. `names` is sorted.
         if claims.len() > KNOWN_MAX + names.len() {
@@ -197,8 +228,7 @@ impl Catalog {
         // Actors without a contract get a generated service. If its usual name is taken, the package gets a hash of the
         // actor's name.
         for name in names {
-            let has_contract = contracts.clone().any(|(known, _)| *known == name);
-            if has_contract {
+            if self.settings.has_contract(&name) {
                 continue;
             }
             let (package, service) = service(&name);
@@ -217,7 +247,7 @@ impl Catalog {
 
     /// Returns a service with the methods that the client may call, if there are any.
     fn visible(&self, client: &Client, full_name: &str, name: &str) -> Option<Arc<Service>> {
-        let service = self.describe(full_name, name, &self.actor(name)?).ok()?;
+        let service = self.describe(full_name, name, &self.grpc_actor(name)?).ok()?;
         let may_call = |method: &Method| self.settings.access.allows(client, name, method.info);
         let service = if service.methods.iter().all(|method| may_call(method)) {
             service

@@ -21,7 +21,7 @@ use crate::{
         client::Client,
         lease::{Lease, SentItems},
         shared::Shared,
-        sockets::ListedSocket,
+        sockets::{ListedSocket, Moment},
         user_calls::UserCall,
     },
 };
@@ -156,12 +156,13 @@ impl Options {
     pub(crate) async fn admit(&mut self, shared: &Arc<Shared>, key: &str) -> Result<(), Failure> {
         // The hook's metadata, which tells the owners of idempotency keys apart if it has no user.
         let mut identity = Vec::new();
+        // Only a request that stays open has to notice a logout during its login.
+        let begun = if self.is_lasting { Some(shared.leases.sockets.moment()) } else { None };
         if let Some(hook) = &shared.hook
             && let Some(mut request) = self.admission.take()
         {
             request.key = key.into();
             let time = self.timeout(shared).min(shared.node_settings().call_timeout);
-            let ends = shared.leases.ends();
             let mut admitted = Box::pin(hook.ask(request, time)).await?;
             if admitted.expires.is_some_and(|expires| expires <= Instant::now()) {
                 return Err(Failure::expired());
@@ -169,20 +170,15 @@ impl Options {
             for (key, value) in &admitted.metadata {
                 self.set_metadata(key, value)?;
             }
-            if self.is_lasting {
-                let mut lease = self.grant(shared, admitted.expires)?;
-                let mut admitted = Admitted::new(*admitted);
-                // The user may have logged out after the hook had looked, and before there was a lease to end.
-                if shared.leases.ends() != ends {
-                    Box::pin(admitted.ask(shared)).await?;
-                }
-                lease.keep(admitted.keep(shared.clone()));
+            if let Some(begun) = begun {
+                let mut lease = self.grant(shared, begun, admitted.expires)?;
+                lease.keep(Admitted::new(*admitted).keep(shared.clone()));
                 self.lease = Some(lease);
             } else {
                 identity = std::mem::take(&mut admitted.metadata);
             }
-        } else if self.is_lasting {
-            self.lease = Some(self.grant(shared, None)?);
+        } else if let Some(begun) = begun {
+            self.lease = Some(self.grant(shared, begun, None)?);
         }
         if self.user().is_some() {
             shared.node.note_user();
@@ -225,10 +221,11 @@ impl Options {
         self.token.as_deref()
     }
 
-    /// Returns the lease for a request that stays open. Fails if its user has too many streams.
-    fn grant(&self, shared: &Shared, expires: Option<Instant>) -> Result<Lease, Failure> {
+    /// Returns the lease for a request that stays open. Fails if its user has too many streams, or has just logged out.
+    fn grant(&self, shared: &Shared, begun: Moment, expires: Option<Instant>) -> Result<Lease, Failure> {
         shared.leases.grant(
             self.user(),
+            begun,
             shared.settings.streams_per_user_max(),
             expires,
             shared.counters.count_stream(),

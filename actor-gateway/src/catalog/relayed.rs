@@ -3,6 +3,7 @@
 use std::any::type_name;
 
 use actor_core::{Outcome, Schema, Shape, SystemError};
+use actor_transport::__private::text_for_stranger;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -58,7 +59,7 @@ pub(crate) fn was_unavailable(error: &SystemError) -> bool {
 }
 
 /// The status for a method that has failed because a call of its own has: 504 after a deadline, 503 if the other actor
-/// is out of reach or overloaded, and 500 otherwise.
+/// is out of reach or overloaded, and 500 otherwise. Its message has no addresses.
 impl From<&SystemError> for ErrorStatus {
     fn from(error: &SystemError) -> Self {
         let status = match error {
@@ -70,6 +71,6 @@ impl From<&SystemError> for ErrorStatus {
             SystemError::Storage { .. } | SystemError::Service { .. } => Self::UNAVAILABLE,
             _ => Self::INTERNAL,
         };
-        status.message(error)
+        status.message(text_for_stranger(error))
     }
 }

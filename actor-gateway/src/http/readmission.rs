@@ -54,7 +54,7 @@ impl Admitted {
     }
 
     /// Asks the hook once. A stream cannot go on with other metadata, because its method has been called.
-    pub(crate) async fn ask(&mut self, shared: &Shared) -> Result<(), Failure> {
+    async fn ask(&mut self, shared: &Shared) -> Result<(), Failure> {
         let Some(hook) = &shared.hook else { return Ok(()) };
         let request = Box::new(Admission {
             client: self.client.clone(),

@@ -28,6 +28,7 @@ use crate::{
         openapi, query, typescript,
     },
     server::{
+        client::check_read,
         lease::SentItems,
         shared::{BODY_TIME_MAX, Shared},
     },
@@ -206,7 +207,7 @@ async fn answer(
     let HttpTarget { name, mut actor, entity, endpoint } = target;
     let is_get = head.method != Verb::POST;
     if is_get {
-        shared.settings.access.check_read(&head.headers)?;
+        check_read(&head.headers)?;
         if head.headers.get("last-event-id").is_some_and(|id| id == OVER) {
             // With this status, `EventSource` does not connect again.
             return Ok((StatusCode::NO_CONTENT, [(header::CACHE_CONTROL, "no-store")]).into_response());

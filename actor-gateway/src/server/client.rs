@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
-    net::{Ipv4Addr, SocketAddr},
+    net::SocketAddr,
     sync::Arc,
 };
 
@@ -168,28 +168,22 @@ impl Access {
         self.origins.iter().any(|known| is_same_site(known, &String::from_utf8_lossy(origin)))
     }
 
-    /// Refuses a `GET` from a page of another site that has no `Origin`. Browsers send none for images and scripts.
-    pub(crate) fn check_read(&self, headers: &HeaderMap) -> Result<(), Failure> {
-        let is_foreign = headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site" || site == "same-site");
-        // A host name with a domain may be that of a foreign site, which has pointed it to this machine (DNS
-        // rebinding).
-        let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-        let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
-        let is_renamed = name.contains('.') && !name.ends_with(".localhost") && name.parse::<Ipv4Addr>().is_err();
-        let is_open = !self.has_hook && self.tokens.is_empty();
-        if !headers.contains_key(header::ORIGIN) && (is_foreign || (is_renamed && is_open)) {
-            let failure = Failure::new(Code::PermissionDenied, "the gateway is closed to web pages of other sites");
-            return Err(failure.named("foreign-origin"));
-        }
-        Ok(())
-    }
-
     /// Returns an allowed origin that no browser would send, if there is one.
     pub(crate) fn bad_site(&self) -> Option<&str> {
         let is_host = |host: &str| !host.is_empty() && host.is_ascii() && !host.contains(['/', '*', '?', '#', ' ']);
         let is_site = |site: &str| site.split_once("://").is_some_and(|(_, host)| is_host(host.trim_end_matches('/')));
         self.origins.iter().map(|site| &**site).find(|site| !matches!(*site, "*" | "null") && !is_site(site))
     }
+}
+
+/// Refuses a `GET` from a page of another site that has no `Origin`. Browsers send none for images and scripts.
+pub(crate) fn check_read(headers: &HeaderMap) -> Result<(), Failure> {
+    let is_foreign = headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site" || site == "same-site");
+    if is_foreign && !headers.contains_key(header::ORIGIN) {
+        let failure = Failure::new(Code::PermissionDenied, "the gateway is closed to web pages of other sites");
+        return Err(failure.named("foreign-origin"));
+    }
+    Ok(())
 }
 
 /// Removes the credentials that a browser adds by itself, and what middleware may have made of them.

@@ -7,10 +7,7 @@
 use std::{
     collections::HashMap,
     pin::Pin,
-    sync::{
-        Arc, Mutex, OnceLock, Weak,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, Mutex, OnceLock, Weak},
     task::{Context, Poll, Waker},
     time::Duration,
 };
@@ -24,7 +21,10 @@ use futures_util::{Stream, StreamExt as _, stream::BoxStream};
 use tokio::{sync::OwnedSemaphorePermit, task::AbortHandle, time::Instant};
 use tonic::Code;
 
-use crate::{catalog::failure::Failure, server::sockets::Sockets};
+use crate::{
+    catalog::failure::Failure,
+    server::sockets::{Moment, Sockets},
+};
 
 /// A user whose admission has expired stays present for this long. That is time enough to come back with a new token.
 const RENEWAL_TIME: Duration = Duration::from_secs(3);
@@ -37,18 +37,17 @@ pub(crate) type SentItems = BoxStream<'static, Result<Bytes, Failure>>;
 pub(crate) struct Leases {
     /// By user, and by the address of the `SharedLease`.
     open: Mutex<HashMap<Arc<str>, UserLeases>>,
-    /// Counts the calls of [`end`](Self::end).
-    ends: AtomicU64,
     pub(crate) sockets: Arc<Sockets>,
 }
 
 type UserLeases = HashMap<usize, Weak<SharedLease>>;
 
 impl Leases {
-    /// Grants a lease until `expires`, unless the user has `limit` of them.
+    /// Grants a lease until `expires`, unless the user has `limit` of them, or has logged out since the login has `begun`.
     pub(crate) fn grant(
         self: &Arc<Self>,
         user: Option<&str>,
+        begun: Moment,
         limit: usize,
         expires: Option<Instant>,
         counted: Counted,
@@ -65,41 +64,52 @@ impl Leases {
             }
             open.entry(user.clone()).or_default().insert(shared.address(), Arc::downgrade(&shared));
         }
-        Ok(Lease { shared, expires, keeper: None })
+        let lease = Lease { shared, begun, expires, keeper: None };
+        if self.has_missed_logout(&lease) { Err(logged_out()) } else { Ok(lease) }
     }
 
-    /// Lists a lease under the user that an interceptor has named, unless the hook has named one.
+    /// Lists a lease under the user that an interceptor has named, unless the hook has named one. Ends it if that
+    /// user has logged out meanwhile.
     pub(crate) fn assign(self: &Arc<Self>, lease: &Lease, user: &str) {
         let user = Arc::<str>::from(user);
         let shared = &lease.shared;
         if shared.user.set((self.clone(), user.clone())).is_ok() {
             lock(&self.open).entry(user).or_default().insert(shared.address(), Arc::downgrade(shared));
+            if self.has_missed_logout(lease) {
+                drop(shared.end(logged_out()));
+            }
         }
     }
 
     /// Ends all leases and sockets of a user, and returns the number of leases.
     pub(crate) fn end(&self, user: &str) -> usize {
-        self.ends.fetch_add(1, Ordering::SeqCst);
         self.sockets.log_out(user);
         let user_leases = lock(&self.open).remove(user).unwrap_or_default();
-        // A page that came back at once might still have the cookie that the logout is about to delete.
-        let failure = Failure::expired().with_header(header::RETRY_AFTER, "1");
         for shared in user_leases.values().filter_map(Weak::upgrade) {
-            drop(shared.end(failure.clone()));
+            drop(shared.end(logged_out()));
         }
         user_leases.len()
     }
 
-    /// Returns a number that changes whenever a user's leases are ended.
-    /// A request compares it before and after its hook, to notice a logout that came before it had a lease to end.
-    pub(crate) fn ends(&self) -> u64 {
-        self.ends.load(Ordering::SeqCst)
+    /// Returns `true` if the user of a lease has logged out while its login was in flight.
+    ///
+    /// The lease has to be listed first. `end` notes a logout before it looks at the list, so one of the two sees the other.
+    fn has_missed_logout(&self, lease: &Lease) -> bool {
+        lease.shared.user.get().is_some_and(|(_, user)| self.sockets.has_logged_out(user, lease.begun))
     }
+}
+
+/// Returns the end of a stream whose user has logged out.
+fn logged_out() -> Failure {
+    // A page that came back at once might still have the cookie that the logout is about to delete.
+    Failure::expired().with_header(header::RETRY_AFTER, "1")
 }
 
 /// One client's stream, which fails when the lease ends.
 pub(crate) struct Lease {
     shared: Arc<SharedLease>,
+    /// When the login of its request began.
+    begun: Moment,
     expires: Option<Instant>,
     /// The task that asks the hook again, and ends the lease.
     keeper: Option<AbortHandle>,

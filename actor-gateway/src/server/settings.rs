@@ -18,8 +18,8 @@ use crate::{
 
 #[derive(Clone, Default)]
 pub(crate) struct Settings {
-    /// The names that callers may use. `None` for all.
-    pub(crate) exposed: Option<BTreeSet<String>>,
+    /// The registered actors that are exposed.
+    pub(crate) exposed: BTreeSet<String>,
     /// The actors that are exposed by a reference.
     pub(crate) references: BTreeMap<String, Find>,
     /// The types of entities. Under the same name, `references` has a placeholder entity with their methods.
@@ -52,6 +52,15 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// Returns `true` if clients may use this name in all protocols.
+    pub(crate) fn exposes(&self, name: &str) -> bool {
+        self.exposed.contains(name) || self.references.contains_key(name)
+    }
+
+    pub(crate) fn has_contract(&self, name: &str) -> bool {
+        self.contracts.iter().any(|(known, _)| known == name)
+    }
+
     pub(crate) fn requests_per_user_max(&self) -> usize {
         self.requests_per_user_max.unwrap_or(self.requests_max.div_ceil(2))
     }

@@ -1,4 +1,6 @@
 //! The open sockets, and the users that each has served. A socket keeps its cookies, so a logout has to close it.
+//!
+//! The table also remembers logouts, for the sockets and streams whose users are not known yet.
 
 use std::{
     collections::HashMap,
@@ -12,7 +14,7 @@ use tonic::Code;
 use crate::catalog::failure::Failure;
 
 /// The number of users whose logouts are remembered. A full table is cleared. To be safe, any user who is new to an
-/// older socket then counts as logged out since its handshake.
+/// older socket or stream then counts as logged out since that has begun.
 const LOGOUTS_MAX: usize = 10_000;
 /// The users that are listed for one socket. Further ones are checked at each request.
 const USERS_MAX: usize = 16;
@@ -32,6 +34,10 @@ struct SocketTable {
     /// The value of `events` when `logouts` was last cleared.
     forgotten: u64,
 }
+
+/// A place in the order of logouts.
+#[derive(Clone, Copy)]
+pub(crate) struct Moment(u64);
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum SocketKey {
@@ -102,12 +108,27 @@ impl Sockets {
         }
     }
 
+    /// Returns the present moment, for [`has_logged_out`](Self::has_logged_out).
+    pub(crate) fn moment(&self) -> Moment {
+        Moment(lock(&self.0).events)
+    }
+
+    pub(crate) fn has_logged_out(&self, user: &str, since: Moment) -> bool {
+        lock(&self.0).latest_logout(user) > since.0
+    }
+
     /// Closes the socket with this name, because its client has found it silent.
     pub(crate) fn report_lost(&self, name: &str) {
         let table = lock(&self.0);
         if let Some(state) = table.open.get(&SocketKey::Name(name.into())) {
             state.end(SocketFate::Lost);
         }
+    }
+}
+
+impl SocketTable {
+    fn latest_logout(&self, user: &str) -> u64 {
+        self.logouts.get(user).copied().unwrap_or(self.forgotten)
     }
 }
 
@@ -122,8 +143,7 @@ impl ListedSocket {
         if !is_listed(&lock(&state.users)) {
             // Under this lock, a logout either finds the user listed, or is found here.
             let table = lock(&self.sockets.0);
-            let logout = table.logouts.get(user).copied().unwrap_or(table.forgotten);
-            if logout > state.opened && (state.has_credentials || !has_token) {
+            if table.latest_logout(user) > state.opened && (state.has_credentials || !has_token) {
                 state.end(SocketFate::LoggedOut);
             }
             let mut users = lock(&state.users);

@@ -99,7 +99,7 @@ impl Shop {
 async fn gateway() -> (Node, String) {
     let node = Node::builder().start().await.unwrap();
     node.register("shop", &node.spawn(Shop)).unwrap();
-    let address = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address();
+    let address = Gateway::new(&node).expose("shop").serve("127.0.0.1:0").await.unwrap().address();
     (node, address.to_string())
 }
 

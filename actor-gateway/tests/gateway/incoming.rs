@@ -184,7 +184,7 @@ fn tag(name: &str, kind: u32) -> Vec<u8> {
 #[tokio::test]
 async fn a_method_is_called_with_json_and_with_grpc() {
     let node = node().await;
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
     let answer = post(address, "/shop/hello", json!({ "name": "world" })).await;
     assert_eq!(answer, (StatusCode::OK, json!("Hello, world!")));
 
@@ -214,7 +214,7 @@ async fn the_way_to_an_actor_decides_how_its_calls_are_encoded() {
     here.register("tally", &here.spawn(Tally { total: 0 })).unwrap();
     let there = Node::builder().start().await.unwrap();
     let tally: ActorRef<Tally> = there.lookup(here.address(), "tally").await.unwrap();
-    let address = serve(Gateway::new(&here)).await;
+    let address = serve(Gateway::new(&here).expose("tally")).await;
     assert!(!tally.is_local());
     for round in 0..3 {
         let total = 600 * round;
@@ -231,7 +231,7 @@ async fn the_way_to_an_actor_decides_how_its_calls_are_encoded() {
 #[tokio::test]
 async fn fields_that_are_left_out_have_their_defaults() {
     let node = node().await;
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
     for (order, expected) in [
         (json!({ "item": "tea" }), "1 tea None"),
         (json!({ "item": "tea", "note": "green", "count": 2 }), "2 tea Some(\"green\")"),
@@ -250,7 +250,7 @@ async fn fields_that_are_left_out_have_their_defaults() {
 #[tokio::test]
 async fn the_methods_own_error_is_part_of_the_answer() {
     let node = node().await;
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
     let (status, error) = post(address, "/shop/order", json!({ "order": { "item": "tea", "count": 10 } })).await;
     assert_eq!(status, StatusCode::UNPROCESSABLE_ENTITY);
     assert_eq!(error, json!({ "message": "{\"left\":9}", "outcome": "executed", "error": { "left": 9 } }));
@@ -262,7 +262,7 @@ async fn only_registered_actors_are_exposed_and_only_those_that_are_listed() {
     let hidden = node.spawn_with(Shop::default(), SpawnOptions::new().local_only());
     node.register("hidden", &hidden).unwrap();
     node.register("other", &node.spawn(Shop::default())).unwrap();
-    let all = serve(Gateway::new(&node)).await;
+    let all = serve(Gateway::new(&node).expose("shop").expose("other").expose("hidden")).await;
     let one = serve(Gateway::new(&node).expose("other")).await;
     for (address, name, is_exposed) in
         [(all, "shop", true), (all, "other", true), (all, "hidden", false), (one, "other", true), (one, "shop", false)]
@@ -278,11 +278,11 @@ async fn only_registered_actors_are_exposed_and_only_those_that_are_listed() {
 }
 
 #[tokio::test]
-async fn other_machines_reach_only_what_was_exposed_by_name() {
-    let node = node().await;
-    let error = Gateway::new(&node).serve("0.0.0.0:0").await.unwrap_err();
-    assert!(matches!(error, GatewayError::NothingExposed { .. }), "{error}");
-    assert!(Gateway::new(&node).expose("shop").serve("0.0.0.0:0").await.is_ok());
+async fn a_gateway_that_exposes_nothing_does_not_start_even_on_loopback() {
+    let gateway = Gateway::new(&node().await);
+    for error in [gateway.clone().serve("127.0.0.1:0").await.unwrap_err(), gateway.into_service().unwrap_err()] {
+        assert!(matches!(error, GatewayError::NothingExposed) && error.to_string().contains("`expose`"), "{error}");
+    }
 }
 
 #[tokio::test]
@@ -294,7 +294,8 @@ async fn a_gateway_with_an_empty_token_does_not_start() {
 #[tokio::test]
 async fn web_pages_may_call_only_if_their_site_is_allowed() {
     let node = node().await;
-    let address = serve(Gateway::new(&node).allow_origin("https://example.com").pass_header("x-tenant")).await;
+    let address =
+        serve(Gateway::new(&node).expose("shop").allow_origin("https://example.com").pass_header("x-tenant")).await;
     let page = |method: &str, site: &str| {
         let request = Request::builder().method(method).uri("/shop/hello").header("host", "gateway");
         send(address, request.header("origin", site).body(Full::from(r#"{"name": ""}"#)).unwrap())
@@ -313,10 +314,12 @@ async fn web_pages_may_call_only_if_their_site_is_allowed() {
 #[tokio::test]
 async fn a_client_learns_only_of_methods_that_it_may_call() {
     let node = node().await;
-    let gateway = Gateway::new(&node).bearer_token("guest").bearer_token("owner").authorize(|client, actor, method| {
-        assert_eq!(actor, "shop");
-        client.token() == Some("owner") || method.method() == "hello"
-    });
+    let gateway = Gateway::new(&node).expose("shop").bearer_token("guest").bearer_token("owner").authorize(
+        |client, actor, method| {
+            assert_eq!(actor, "shop");
+            client.token() == Some("owner") || method.method() == "hello"
+        },
+    );
     let address = serve(gateway).await;
     let get = async |path: &str, token: &str| {
         let request = Request::get(path).header("host", "gateway").header("authorization", format!("Bearer {token}"));
@@ -348,7 +351,7 @@ async fn a_client_learns_only_of_methods_that_it_may_call() {
 #[tokio::test]
 async fn streams_are_server_sent_events_and_grpc_streams() {
     let node = node().await;
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
     let request = Request::post("/shop/count").header("host", "gateway").body(Full::from(r#"{"to": 2}"#)).unwrap();
     let events = send(address, request).await.into_body().collect().await.unwrap().to_bytes();
     assert_eq!(events, "data: 1\n\ndata: 2\n\nevent: end\ndata: null\n\n");
@@ -370,7 +373,7 @@ async fn a_method_is_cancelled_with_its_request_and_at_its_deadline() {
     let begun = shop.begun.clone();
     let ended = shop.ended.clone();
     node.register("shop", &node.spawn(shop)).unwrap();
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
 
     let calling = tokio::spawn(async move { grpc(address, "/shop.Shop/Wait", &[], &[b""]).await });
     begun.notified().await;
@@ -385,7 +388,7 @@ async fn a_method_is_cancelled_with_its_request_and_at_its_deadline() {
 #[tokio::test]
 async fn a_call_continues_the_trace_of_its_request() {
     let node = node().await;
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
     let trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
     let request = Request::post("/shop/trace").header("host", "gateway").header("traceparent", trace);
     let response = send(address, request.body(Full::default()).unwrap()).await;
@@ -396,7 +399,7 @@ async fn a_call_continues_the_trace_of_its_request() {
 #[tokio::test]
 async fn methods_read_only_the_headers_that_are_passed_on() {
     let node = node().await;
-    let address = serve(Gateway::new(&node).pass_header("X-Tenant")).await;
+    let address = serve(Gateway::new(&node).expose("shop").pass_header("X-Tenant")).await;
     let ask = async |tenant: &str| {
         let request = Request::post("/shop/headers").header("host", "gateway").header("x-other", "no");
         let response = send(address, request.header("x-tenant", tenant).body(Full::default()).unwrap()).await;
@@ -415,7 +418,7 @@ async fn requests_have_limits() {
     let shop = Shop::default();
     let begun = shop.begun.clone();
     node.register("shop", &node.spawn(shop)).unwrap();
-    let address = serve(Gateway::new(&node).body_max(100).requests_max(1)).await;
+    let address = serve(Gateway::new(&node).expose("shop").body_max(100).requests_max(1)).await;
     let (status, _) = post(address, "/shop/hello", json!({ "name": "a".repeat(100) })).await;
     assert_eq!(status, StatusCode::PAYLOAD_TOO_LARGE);
     let (_, status) = grpc(address, "/shop.Shop/Hello", &[], &[&[0; 101]]).await;
@@ -432,7 +435,7 @@ async fn requests_have_limits() {
 async fn cluster() -> [Node; 2] {
     let start = |address| {
         let builder = Node::builder().transport(MemoryTransport::shared()).listen(address).membership(Gossip::new());
-        builder.join(["mem://one", "mem://other"]).start()
+        builder.trust(|_| true).join(["mem://one", "mem://other"]).start()
     };
     let nodes = [start("mem://one").await.unwrap(), start("mem://other").await.unwrap()];
     nodes[1].cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(20)).await.unwrap();
@@ -480,7 +483,8 @@ async fn connections_are_encrypted_and_need_the_token() {
     let ca = DevelopmentCa::new().unwrap();
     let node = node().await;
     let certificate = ca.issue("127.0.0.1").unwrap();
-    let gateway = Gateway::new(&node).tls(certificate.pem(), certificate.key_pem()).bearer_token("secret");
+    let gateway =
+        Gateway::new(&node).expose("shop").tls(certificate.pem(), certificate.key_pem()).bearer_token("secret");
     let address = serve(gateway).await;
     let service = |scheme: &str| GrpcService::new(format!("{scheme}://{address}"), "shop.Shop");
 
@@ -501,7 +505,8 @@ async fn connections_are_encrypted_and_need_the_token() {
         let error = refused.connect::<dyn Greeter>(&node).await.unwrap_err().to_string();
         assert!(error.contains(why), "{error}");
     }
-    let error = Gateway::new(&node).tls(certificate.pem(), "no key").serve("127.0.0.1:0").await.unwrap_err();
+    let error =
+        Gateway::new(&node).expose("shop").tls(certificate.pem(), "no key").serve("127.0.0.1:0").await.unwrap_err();
     assert!(matches!(error, GatewayError::Certificate { .. }), "{error}");
 }
 
@@ -512,7 +517,7 @@ async fn probes_need_no_token_and_tell_when_the_node_shuts_down() {
     let shop = Shop::default();
     let begun = shop.begun.clone();
     node.register("shop", &node.spawn(shop)).unwrap();
-    let address = serve(Gateway::new(&node).bearer_token("secret")).await;
+    let address = serve(Gateway::new(&node).expose("shop").bearer_token("secret")).await;
     let get = async |path: &str| {
         let request = Request::get(path).header("host", "gateway").body(Full::default()).unwrap();
         send(address, request).await.status()
@@ -534,12 +539,12 @@ async fn probes_need_no_token_and_tell_when_the_node_shuts_down() {
 #[tokio::test]
 async fn a_gateway_ends_when_it_is_stopped_and_with_its_node() {
     let node = node().await;
-    let gateway = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap();
+    let gateway = Gateway::new(&node).expose("shop").serve("127.0.0.1:0").await.unwrap();
     let address = gateway.address();
     tokio::time::timeout(Duration::from_secs(20), gateway.stop()).await.unwrap();
     assert!(TcpStream::connect(address).await.is_err());
 
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
     let mut connection = TcpStream::connect(address).await.unwrap();
     connection.write_all(b"POST /shop/hello HTTP/1.1\r\nhost: gateway\r\ncontent-length: 0\r\n\r\n").await.unwrap();
     assert_eq!(connection.read_u8().await.unwrap(), b'H');
@@ -564,7 +569,7 @@ async fn in_small_steps<T>(time_max: Duration, future: impl Future<Output = T>) 
 #[tokio::test(start_paused = true)]
 async fn a_connection_whose_next_request_never_arrives_is_closed() {
     let node = node().await;
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
     let whole = "GET /livez HTTP/1.1\r\n\r\n";
     let half = "GET /livez HTTP/1.1\r\nHo";
     let mut streams = Vec::new();
@@ -584,7 +589,7 @@ async fn a_connection_whose_next_request_never_arrives_is_closed() {
 #[tokio::test(start_paused = true)]
 async fn a_connection_with_a_slow_call_is_not_idle() {
     let node = node().await;
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
     let request = Request::post("/shop/wait").header("grpc-timeout", "4M").body(Full::default()).unwrap();
     let response = in_small_steps(Duration::from_secs(600), send(address, request)).await;
     assert_eq!(response.status(), StatusCode::GATEWAY_TIMEOUT);
@@ -593,7 +598,7 @@ async fn a_connection_with_a_slow_call_is_not_idle() {
 #[tokio::test(start_paused = true)]
 async fn a_grpc_call_whose_message_never_arrives_fails() {
     let node = node().await;
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("shop")).await;
     for method in ["Hello", "Count", "Sum"] {
         let call = async {
             let stream = TokioIo::new(TcpStream::connect(address).await.unwrap());
@@ -636,7 +641,7 @@ async fn one_actor_is_served_in_two_codecs_at_once() {
 
     let node = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
     node.register("stock", &node.spawn(Stock(10))).unwrap();
-    let address = serve(Gateway::new(&node)).await;
+    let address = serve(Gateway::new(&node).expose("stock")).await;
     let client = Node::builder().start().await.unwrap();
     let stock = client.lookup::<Stock>(node.address(), "stock").await.unwrap();
     let (in_postcard, (_, in_json)) = tokio::join!(stock.take(3), post(address, "/stock/take", json!({"count": 3})));

@@ -74,7 +74,7 @@ fn probes_peers_and_stores_find_files_while_more_clients_connect_than_the_limit_
         limit_files();
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let node = runtime.block_on(Node::builder().listen("tcp://127.0.0.1:0").start()).unwrap();
-        let web = runtime.block_on(Web::of(Gateway::new(&node)));
+        let web = runtime.block_on(Web::of(Gateway::new(&node).expose("unused")));
         let mut crowd = gather(web);
         runtime.block_on(async {
             assert_eq!(web.send(Request::get("/livez"), "").await.status, 200);

@@ -71,7 +71,8 @@ async fn shop(shop: Shop) -> (Node, SocketAddr) {
     let node = Node::builder().start().await.unwrap();
     let actor: ActorRef<dyn Store> = node.spawn(shop).into();
     node.register("store", &actor).unwrap();
-    let address = Gateway::new(&node).pass_header("x-tenant").serve("127.0.0.1:0").await.unwrap().address();
+    let address =
+        Gateway::new(&node).expose("store").pass_header("x-tenant").serve("127.0.0.1:0").await.unwrap().address();
     (node, address)
 }
 

@@ -104,7 +104,7 @@ impl Channel {
 #[tokio::test]
 async fn head_is_answered_like_get_and_other_verbs_are_not_allowed() {
     let node = node().await;
-    let web = Web::of(Gateway::new(&node)).await;
+    let web = Web::of(Gateway::new(&node).expose("desk")).await;
     for path in ["/livez", "/readyz", "/openapi.json", "/desk.proto"] {
         let length = web.send(Request::get(path), "").await.body.len();
         let request = Request::head(format!("http://gateway{path}")).body(Full::default()).unwrap();
@@ -125,7 +125,7 @@ async fn head_is_answered_like_get_and_other_verbs_are_not_allowed() {
 #[tokio::test]
 async fn a_compressed_body_is_read_up_to_the_limit() {
     let node = node().await;
-    let web = Web::of(Gateway::new(&node).body_max(1000)).await;
+    let web = Web::of(Gateway::new(&node).expose("desk").body_max(1000)).await;
     let plain = |length| format!(r#"{{"text":"{}"}}"#, "a".repeat(length));
     let gzip = |length| {
         let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
@@ -148,7 +148,7 @@ async fn a_compressed_body_is_read_up_to_the_limit() {
 #[tokio::test]
 async fn the_value_of_a_passed_header_does_not_vanish() {
     let node = node().await;
-    let web = Web::of(Gateway::new(&node).pass_header("x-user")).await;
+    let web = Web::of(Gateway::new(&node).expose("desk").pass_header("x-user")).await;
     // Browsers send Latin-1.
     for value in ["Zoë".as_bytes(), b"Zo\xeb"] {
         let answer = web.send(Request::post("/desk/user").header("x-user", value), "").await;
@@ -169,13 +169,13 @@ async fn an_origin_is_a_site_or_a_star() {
         ("https://a.example", "https://a.example:8443", 403),
         ("https://a.example", "http://a.example", 403),
     ] {
-        let web = Web::of(Gateway::new(&node).allow_origin(allowed)).await;
+        let web = Web::of(Gateway::new(&node).expose("desk").allow_origin(allowed)).await;
         let answer = web.send(Request::post("/desk/length").header("origin", origin), "").await;
         assert_eq!(answer.status, status, "{allowed}");
         assert_eq!(answer.headers.get("access-control-allow-origin").is_some_and(|site| site == origin), status == 200);
     }
     for origin in ["a.example", "https://*.example", "https://a.example/app", ""] {
-        let error = Gateway::new(&node).allow_origin(origin).serve("127.0.0.1:0").await.unwrap_err();
+        let error = Gateway::new(&node).expose("desk").allow_origin(origin).serve("127.0.0.1:0").await.unwrap_err();
         assert!(matches!(error, GatewayError::Origin { .. }), "{error}");
     }
 }
@@ -183,7 +183,8 @@ async fn an_origin_is_a_site_or_a_star() {
 #[tokio::test]
 async fn web_pages_call_with_grpc_web() {
     let node = node().await;
-    let web = Web::of(Gateway::new(&node).allow_origin("https://a.example").bearer_token("secret")).await;
+    let web =
+        Web::of(Gateway::new(&node).expose("desk").allow_origin("https://a.example").bearer_token("secret")).await;
     let page =
         |verb: &str| Request::builder().method(verb).uri("/desk.Desk/Length").header("origin", "https://a.example");
     let preflight = web.send(page("OPTIONS"), "").await;
@@ -212,7 +213,7 @@ async fn errors_have_the_statuses_that_were_chosen_for_them() {
     let there = node().await;
     let here = distributed_actor::Node::builder().start().await.unwrap();
     let desk: ActorRef<Desk> = here.lookup(there.address(), "desk").await.unwrap();
-    for gateway in [Gateway::new(&there), Gateway::new(&here).expose_actor("desk", &desk)] {
+    for gateway in [Gateway::new(&there).expose("desk"), Gateway::new(&here).expose_actor("desk", &desk)] {
         let gateway = gateway.error_status(|trouble: &Trouble| match trouble {
             Trouble::Missing => Some(ErrorStatus::NOT_FOUND.message("no such thing")),
             Trouble::Busy(seconds) => Some(ErrorStatus::RESOURCE_EXHAUSTED.header("Retry-After", seconds)),
@@ -242,7 +243,7 @@ async fn errors_have_the_statuses_that_were_chosen_for_them() {
 #[tokio::test]
 async fn open_streams_have_a_limit_of_their_own() {
     let node = node().await;
-    let web = Web::of(Gateway::new(&node).requests_max(1).streams_max(251)).await;
+    let web = Web::of(Gateway::new(&node).expose("desk").requests_max(1).streams_max(251)).await;
     let mut channel = Channel::to(web).await;
     let mut open = vec![web.begin(Request::post("/desk/quiet"), "").await];
     for _ in 0..250 {
@@ -260,7 +261,7 @@ async fn open_streams_have_a_limit_of_their_own() {
 #[tokio::test]
 async fn open_streams_end_with_a_last_event_when_the_gateway_stops() {
     let node = node().await;
-    let gateway = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap();
+    let gateway = Gateway::new(&node).expose("desk").serve("127.0.0.1:0").await.unwrap();
     let web = Web(gateway.address());
     let mut quiet = web.begin(Request::post("/desk/quiet"), "").await;
     assert_eq!(quiet.frame().await.unwrap().unwrap().into_data().unwrap(), "data: 1\n\n");
@@ -278,7 +279,7 @@ async fn open_streams_end_with_a_last_event_when_the_gateway_stops() {
 #[tokio::test]
 async fn a_call_that_reads_a_stream_fails_when_the_gateway_stops() {
     let node = node().await;
-    let gateway = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap();
+    let gateway = Gateway::new(&node).expose("desk").serve("127.0.0.1:0").await.unwrap();
     let stream = TokioIo::new(TcpStream::connect(gateway.address()).await.unwrap());
     let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream).await.unwrap();
     tokio::spawn(connection);
@@ -297,7 +298,8 @@ async fn the_certificate_is_renewed_for_both_versions_of_tls() {
     let old = DevelopmentCa::new().unwrap();
     let new = DevelopmentCa::new().unwrap();
     let [first, second] = [&old, &new].map(|ca| ca.issue("127.0.0.1").unwrap());
-    let gateway = Gateway::new(&node).tls(first.pem(), first.key_pem()).serve("127.0.0.1:0").await.unwrap();
+    let gateway =
+        Gateway::new(&node).expose("desk").tls(first.pem(), first.key_pem()).serve("127.0.0.1:0").await.unwrap();
     let is_trusted = async |ca: &DevelopmentCa, version| {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(ca.pem().as_bytes()).unwrap()).unwrap();

@@ -60,6 +60,11 @@ impl Front {
     }
 
     #[distributed]
+    fn load(&self) -> anyhow::Result<()> {
+        Err(anyhow::anyhow!("no route to secret").context("the order cannot be loaded"))
+    }
+
+    #[distributed]
     fn mirror(&self, errors: Vec<SystemError>) -> Vec<SystemError> {
         errors
     }
@@ -121,4 +126,25 @@ async fn an_error_keeps_its_kind_and_its_outcome_for_a_guest_and_a_refusal_keeps
         SystemError::Opaque { text: "sold out".into() },
     ];
     assert_eq!(front.mirror(for_guests.clone()).await, Ok(for_guests));
+}
+
+#[test]
+fn a_guest_gets_the_outermost_text_of_an_error_that_cannot_be_encoded_and_the_log_has_the_rest() {
+    actor_testkit::in_own_process(|| {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
+        runtime.block_on(async {
+            let log = actor_testkit::CapturedLog::start();
+            let whole = "the order cannot be loaded: no route to secret";
+            for (is_guest, expected, lines) in [(false, whole, 0), (true, "the order cannot be loaded", 1)] {
+                let (_nodes, front) = front(is_guest).await;
+                for _ in 0..2 {
+                    let Err(CallError::Actor(error)) = front.load().await else {
+                        panic!("expected the method's error")
+                    };
+                    assert_eq!(format!("{error:#}"), expected);
+                }
+                assert_eq!(log.lines(&["WARN", "load", whole]).len(), lines);
+            }
+        });
+    });
 }

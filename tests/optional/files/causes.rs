@@ -155,7 +155,7 @@ async fn each_part_names_what_is_wrong_with_a_key() {
     ] {
         let path = save(&folder, "key", &key);
         assert_unusable(&authority, &chain, &path, cause, &key).await;
-        let served = Gateway::new(&node).tls(issued.pem(), key.clone()).serve("127.0.0.1:0").await;
+        let served = Gateway::new(&node).expose("unused").tls(issued.pem(), key.clone()).serve("127.0.0.1:0").await;
         assert_discreet(served.unwrap_err(), cause, &key);
         let variables = [("SHOP_TLS_CA", &authority), ("SHOP_TLS_CERT", &chain), ("SHOP_TLS_KEY", &path)];
         let error = Node::builder().from_vars("SHOP", variables).unwrap_err().to_string();

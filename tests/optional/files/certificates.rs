@@ -42,7 +42,7 @@ async fn an_identity_is_read_in_each_form() {
         let server = if form == "DER" { Identity::from_pem(&chain, &key) } else { Identity::from_pem(&both, &both) };
         let server = mutual(server.expect(form), ca.trust().unwrap());
         assert_connects(client, server, form).await;
-        Gateway::new(&node).tls(chain, key).serve("127.0.0.1:0").await.expect(form);
+        Gateway::new(&node).expose("unused").tls(chain, key).serve("127.0.0.1:0").await.expect(form);
     }
 }
 
@@ -104,7 +104,11 @@ async fn a_bad_key_is_refused_with_its_cause_and_is_not_quoted() {
         (block("CERTIFICATE", &der(secret)).as_str(), secret.to_owned(), "found a private key"),
     ] {
         assert_all_refuse(&authority, &save(&folder, "chain", chain), &save(&folder, "key", &key), cause, secret).await;
-        assert_discreet(Gateway::new(&node).tls(chain, key).serve("127.0.0.1:0").await.unwrap_err(), cause, secret);
+        assert_discreet(
+            Gateway::new(&node).expose("unused").tls(chain, key).serve("127.0.0.1:0").await.unwrap_err(),
+            cause,
+            secret,
+        );
     }
 }
 

@@ -27,7 +27,7 @@ async fn status(server: SocketAddr, path: &str, authorization: &str) -> u16 {
 async fn a_token_loses_the_white_space_of_its_file_and_keeps_its_quotes() {
     let node = Node::builder().start().await.unwrap();
     for (saved, sent) in [("abc\n", "abc"), ("\u{feff}abc\r\n", "abc"), (" abc\t", "abc"), ("'abc'\n", "'abc'")] {
-        let gateway = Gateway::new(&node).bearer_token(saved).serve("127.0.0.1:0").await.unwrap();
+        let gateway = Gateway::new(&node).expose("unused").bearer_token(saved).serve("127.0.0.1:0").await.unwrap();
         let console = Console::builder().token(saved).serve(&node, "127.0.0.1:0").await.unwrap();
         for (server, path) in [(gateway.address(), "/openapi.json"), (console.address(), "/metrics")] {
             assert_eq!(status(server, path, &format!("Bearer {sent}")).await, 200, "{saved:?} {path}");
@@ -46,7 +46,7 @@ fn a_token_that_no_client_can_send_causes_a_warning_and_matches_nothing() {
             let log = CapturedLog::start();
             let node = Node::builder().start().await.unwrap();
             for (token, cause) in [("\n", "blank"), ("first-half\nsecond-half\n", "line")] {
-                let gateway = Gateway::new(&node).bearer_token("good").bearer_token(token);
+                let gateway = Gateway::new(&node).expose("unused").bearer_token("good").bearer_token(token);
                 let gateway = gateway.serve("127.0.0.1:0").await.unwrap();
                 let console = Console::builder().token(token).serve(&node, "127.0.0.1:0").await.unwrap();
                 assert_eq!(log.lines(&["WARN", "token", cause]).len(), 2);
@@ -65,8 +65,10 @@ fn a_token_that_no_client_can_send_causes_a_warning_and_matches_nothing() {
 #[tokio::test]
 async fn a_gateway_does_not_start_with_an_empty_token_or_only_a_blank_one() {
     let node = Node::builder().start().await.unwrap();
-    for gateway in [Gateway::new(&node).bearer_token("\r\n"), Gateway::new(&node).bearer_token("good").bearer_token("")]
-    {
+    for gateway in [
+        Gateway::new(&node).expose("unused").bearer_token("\r\n"),
+        Gateway::new(&node).expose("unused").bearer_token("good").bearer_token(""),
+    ] {
         let error = gateway.serve("127.0.0.1:0").await.unwrap_err();
         assert!(error.to_string().contains("empty"), "{error}");
     }

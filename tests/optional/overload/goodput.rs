@@ -77,6 +77,7 @@ impl Scene {
                 let gateway = Gateway::new(&node)
                     .expose("service")
                     .expose_actor("hot", &node.entity::<Hot>("hot"))
+                    .expose_methods("hot", ["work"])
                     .bearer_token("secret");
                 let gateway = gateway.into_service().unwrap();
                 callers.push(Box::new(move |ms, timeout| Box::pin(post(gateway.clone(), server, ms, timeout))));

@@ -177,7 +177,10 @@ async fn the_queue_time_spares_the_reads_of_live_values() {
         for _ in 0..2 {
             tokio::time::timeout(20 * SECOND, values.next()).await.unwrap().unwrap().unwrap();
         }
-        let gateway = Gateway::new(subscriber).expose_entities::<Hot>("hot").admit(async |_| Ok(()));
+        let gateway = Gateway::new(subscriber)
+            .expose_entities::<Hot>("hot")
+            .expose_methods("hot", ["work", "count"])
+            .admit(async |_| Ok(()));
         let request = Request::post("/hot/hot/count").header("accept", "text/event-stream");
         let response = gateway.into_service().unwrap().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
         assert_eq!(response.headers()["content-type"], "text/event-stream", "{response:?}");

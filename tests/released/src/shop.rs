@@ -82,6 +82,6 @@ impl Shop {
 pub async fn gateway() -> (Node, SocketAddr) {
     let node = Node::builder().start().await.unwrap();
     node.register("town/corner-shop", &node.spawn(Shop)).unwrap();
-    let address = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address();
+    let address = Gateway::new(&node).expose("town/corner-shop").serve("127.0.0.1:0").await.unwrap().address();
     (node, address)
 }

@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use actor_testkit::ShakyStore;
 use distributed_actor::{
-    Gateway, Node, Streaming, distributed_actor,
+    Node, Streaming, distributed_actor,
     gateway::{Admission, Denied, ErrorStatus},
 };
 use hyper::Request;
@@ -34,7 +34,7 @@ async fn the_hook_names_the_user_and_no_header_does() {
         assert_eq!((answer.status, &answer.json()["outcome"]), (status, &json!("not-executed")));
     }
 
-    let guests = Gateway::new(&node).expose_entities::<Board>("boards").pass_header("user").admit(async |_| Ok(()));
+    let guests = super::boards(&node).pass_header("user").admit(async |_| Ok(()));
     let forged = Request::get("/boards/a/greeting").header("user", "root");
     assert_eq!(ask(Web::of(guests).await, forged, "").await.1, r#"" for anyone""#);
 }
@@ -42,7 +42,7 @@ async fn the_hook_names_the_user_and_no_header_does() {
 #[tokio::test]
 async fn the_hook_sees_the_request_in_both_protocols_and_chooses_the_status() {
     let node = node().await;
-    let gateway = Gateway::new(&node).expose_entities::<Board>("boards").allow_origin("https://app.example");
+    let gateway = super::boards(&node).allow_origin("https://app.example");
     let web = Web::of(gateway.admit(async |request: &mut Admission| {
         let call = (request.name(), request.key(), request.method(), request.is_read());
         let seen = format!("{call:?} {:?} {:?}", request.cookie("id"), request.header("x-plan"));
@@ -65,7 +65,7 @@ async fn the_hook_sees_the_request_in_both_protocols_and_chooses_the_status() {
 async fn a_hook_that_panics_or_hangs_refuses_and_no_row_is_made() {
     let store = ShakyStore::steady();
     let node = Node::builder().entities::<Board>(store.clone()).start().await.unwrap();
-    let gateway = Gateway::new(&node).expose_entities::<Board>("boards").admit(async |request: &mut Admission| {
+    let gateway = super::boards(&node).admit(async |request: &mut Admission| {
         match request.key() {
             "panics" => panic!("expected by the test"),
             "hangs" => std::future::pending().await,
@@ -99,7 +99,7 @@ async fn streams_end_when_their_admission_expires() {
     }
 
     let node = node().await;
-    let gateway = Gateway::new(&node).expose_entities::<Board>("boards").expose_actor("clock", &node.spawn(Clock));
+    let gateway = super::boards(&node).expose_actor("clock", &node.spawn(Clock));
     let web = Web::of(gateway.admit(async |request: &mut Admission| {
         request.expire_after(Duration::from_secs(1));
         Ok(())

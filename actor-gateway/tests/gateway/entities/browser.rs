@@ -32,7 +32,7 @@ use crate::{clients::packages, web::Web};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn be_a_member() {
     let (Ok(database), Ok(contacts)) = (std::env::var("CHAT_DATABASE"), std::env::var("CHAT_CONTACTS")) else { return };
-    let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.split_terminator(','));
+    let builder = Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).join(contacts.split_terminator(','));
     let node = builder.entities::<chat::Room>(PostgresStore::connect(&database).await.unwrap()).start().await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let asked = node.clone();
@@ -322,7 +322,8 @@ async fn two_pages_see_every_line_once_and_in_order_while_processes_are_killed()
 async fn the_page_of_the_example_passes_the_compiler() {
     let folder = packages("live-chat");
     let node = Node::builder().start().await.unwrap();
-    let client = distributed_actor::Gateway::new(&node).expose_entities::<chat::Room>("rooms").typescript();
+    let gateway = distributed_actor::Gateway::new(&node).expose_entities::<chat::Room>("rooms");
+    let client = gateway.expose_methods("rooms", ["say", "follow", "present"]).typescript();
     std::fs::write(packages("live-chat/api").join("client.ts"), client).unwrap();
     std::fs::write(folder.join("page.ts"), include_str!("../../../../examples/live-chat/page.ts")).unwrap();
     compile(&folder, &["--noEmit", "page.ts"]).await;

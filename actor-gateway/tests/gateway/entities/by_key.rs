@@ -16,8 +16,8 @@ use crate::{
 #[tokio::test]
 async fn any_text_is_a_key_and_reaches_the_entity_that_rust_reaches() {
     let node = node().await;
-    let both = Gateway::new(&node).expose_entities::<Board>("boards").expose_entities::<Board>("boards/old");
-    let web = Web::of(both).await;
+    let both = super::boards(&node).admit(super::anyone).expose_entities::<Board>("boards/old");
+    let web = Web::of(both.expose_methods("boards/old", super::BOARD_METHODS)).await;
     let long = "k".repeat(1024);
     for (n, key) in (1_u64..)
         .zip(["lobby", "a/b", "a%2Fb", "100%", "Zoë 名", "?x=1#y", "a+b", "/", "old", "old/a", "x.proto", &long])
@@ -46,7 +46,7 @@ async fn any_text_is_a_key_and_reaches_the_entity_that_rust_reaches() {
 #[tokio::test]
 async fn only_reads_take_get_and_their_arguments_are_in_the_query() {
     let node = node().await;
-    let web = Web::of(Gateway::new(&node).expose_entities::<Board>("boards")).await;
+    let web = Web::of(super::boards(&node).admit(super::anyone)).await;
     for (query, expected) in [
         ("key=12", "12 None None"),
         ("key=null&limit=3", "null Some(3) None"),
@@ -73,16 +73,14 @@ async fn only_reads_take_get_and_their_arguments_are_in_the_query() {
     assert_eq!(web.send(Request::put("/boards/a/total"), "").await.headers["allow"], "GET, HEAD, POST");
     assert_eq!(node.entity::<Board>("a").total().await, Ok(0));
 
-    // An image on another site, and a site whose name leads to this machine.
-    for (name, value) in [("sec-fetch-site", "cross-site"), ("host", "evil.example:8080")] {
-        assert_eq!(ask(web, Request::get("/boards/a/total").header(name, value), "").await.0, 403, "{name}");
-    }
+    let image = Request::get("/boards/a/total").header("sec-fetch-site", "cross-site");
+    assert_eq!(ask(web, image, "").await.0, 403);
 }
 
 #[tokio::test]
 async fn a_request_of_grpc_has_the_key_and_the_descriptions_show_it() {
     let node = node().await;
-    let web = Web::of(Gateway::new(&node).expose_entities::<Board>("boards")).await;
+    let web = Web::of(super::boards(&node).admit(super::anyone)).await;
     let added = unary(web.0, "boards.Boards/Add", &[bytes(number("key"), "a/b"), varint(number("n"), 5)]).await;
     assert_eq!((added.unwrap(), node.entity::<Board>("a/b").total().await), (varint(1, 5), Ok(5)));
     let found =
@@ -106,13 +104,49 @@ async fn a_request_of_grpc_has_the_key_and_the_descriptions_show_it() {
 }
 
 #[tokio::test]
-async fn other_machines_reach_entities_only_through_a_hook() {
+async fn entities_need_a_hook_even_on_loopback() {
     let node = node().await;
-    let open = || Gateway::new(&node).expose_entities::<Board>("boards").bearer_token("secret");
-    for error in [open().serve("0.0.0.0:0").await.unwrap_err(), open().into_service().unwrap_err()] {
+    let open = || super::boards(&node).bearer_token("secret");
+    for error in [open().serve("127.0.0.1:0").await.unwrap_err(), open().into_service().unwrap_err()] {
         assert!(matches!(&error, GatewayError::NoAdmission { name } if name == "boards"), "{error}");
     }
-    assert!(matches!(Gateway::new(&node).into_service(), Err(GatewayError::NothingExposed { .. })));
+}
+
+#[tokio::test]
+async fn an_entity_needs_a_list_of_methods_however_it_is_exposed() {
+    let node = node().await;
+    let board = node.entity::<Board>("a");
+    let gateway = || Gateway::new(&node).admit(super::anyone);
+    let found = board.clone();
+    for unlisted in [
+        gateway().expose_entities::<Board>("some"),
+        gateway().expose_actor("some", &board),
+        gateway().expose_found("some", move || Some(found.clone())),
+    ] {
+        assert!(!unlisted.typescript().contains("set_topic"));
+        let error = unlisted.clone().serve("127.0.0.1:0").await.unwrap_err();
+        assert!(matches!(&error, GatewayError::NoMethods { name } if name == "some"), "{error}");
+        assert!(error.to_string().contains("`expose_methods`"), "{error}");
+        unlisted.expose_methods("some", ["total"]).serve("127.0.0.1:0").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn an_entity_that_is_found_after_the_start_has_only_its_listed_methods() {
+    let node = node().await;
+    let board = std::sync::Arc::new(std::sync::OnceLock::new());
+    let find = {
+        let board = board.clone();
+        move || board.get().cloned()
+    };
+    let gateway = Gateway::new(&node).expose_found("unlisted", find.clone()).expose_found("listed", find);
+    let web = Web::of(gateway.expose_methods("listed", ["total"])).await;
+    board.set(node.entity::<Board>("a")).unwrap();
+    for (path, status) in [("/unlisted/total", 404), ("/listed/total", 200), ("/listed/topic", 404)] {
+        assert_eq!(web.post(path, "").await.0, status, "{path}");
+    }
+    let status = crate::grpc::wire::unary(web.0, "unlisted.Unlisted/Total", &[]).await.unwrap_err();
+    assert_eq!(status.code(), tonic::Code::Unimplemented);
 }
 
 #[tokio::test]

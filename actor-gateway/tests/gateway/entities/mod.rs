@@ -3,12 +3,14 @@
 mod admission;
 mod browser;
 mod by_key;
+mod concealed;
 #[cfg(target_os = "linux")]
 mod firefox;
 mod follow;
 mod hidden_types;
 mod interceptors;
 mod live;
+mod logouts;
 mod references;
 mod retries;
 #[cfg(target_os = "linux")]
@@ -138,7 +140,8 @@ async fn members<const N: usize>() -> [Node; N] {
     let store = MemoryStore::new();
     let mut nodes = Vec::<Node>::new();
     for _ in 0..N {
-        let builder = Node::builder().listen("tcp://127.0.0.1:0").join(nodes.first().map(Node::address));
+        let builder =
+            Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).join(nodes.first().map(Node::address));
         nodes.push(builder.entities::<Board>(store.clone()).start().await.unwrap());
     }
     for node in &nodes {
@@ -172,9 +175,20 @@ impl User {
     }
 }
 
+const BOARD_METHODS: [&str; 8] = ["set_topic", "add", "total", "topic", "greeting", "present", "find", "echo"];
+
+/// Exposes all methods of the boards. The gateway still needs a hook.
+fn boards(node: &Node) -> Gateway {
+    Gateway::new(node).expose_entities::<Board>("boards").expose_methods("boards", BOARD_METHODS)
+}
+
+async fn anyone(_: &mut Admission) -> Result<(), Denied> {
+    Ok(())
+}
+
 fn gateway(node: &Node) -> Gateway {
     let sessions = Sessions([("a", "anna"), ("a2", "anna"), ("b", "bob"), ("z", "Zoë")].into());
-    Gateway::new(node).expose_entities::<Board>("boards").admit(async move |request: &mut Admission| {
+    boards(node).admit(async move |request: &mut Admission| {
         let user = sessions.user(request.token()).await.ok_or(Denied::Unauthenticated)?;
         if !user.may_enter(request.key()) {
             return Err(Denied::Forbidden);

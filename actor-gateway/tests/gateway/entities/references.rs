@@ -48,8 +48,10 @@ impl Vault {
     }
 }
 
+const METHODS: [&str; 5] = ["add", "coins", "count", "node", "ip"];
+
 fn host(name: &str, store: &MemoryStore) -> NodeBuilder {
-    Node::builder().name(name).listen("tcp://127.0.0.1:0").entities::<Vault>(store.clone())
+    Node::builder().name(name).listen("tcp://127.0.0.1:0").trust(|_| true).entities::<Vault>(store.clone())
 }
 
 #[tokio::test]
@@ -57,13 +59,17 @@ async fn every_kind_of_call_carries_the_credential_of_the_exposed_reference() {
     let there = host("there", &MemoryStore::new());
     let there = there.admit(|call| if call.credential() == Some("sesame") { Ok(call) } else { Err("no token") });
     let there = there.start().await.unwrap();
-    let here = Node::builder().start().await.unwrap();
+    let here = Node::builder().trust(|_| true).start().await.unwrap();
     there.register("vault", &there.spawn(Vault(0))).unwrap();
     let found: ActorRef<Vault> = here.lookup(there.address(), "vault").await.unwrap();
     for plain in [found, here.service(there.address(), "vault").unwrap(), here.entity("key")] {
         let vault = ActorRef::with_credential(&plain, "sesame");
         let gateway = Gateway::new(&here).expose_actor("plain", &plain).expose_actor("vault", &vault);
-        let web = Web::of(gateway.expose_found("found", move || Some(vault.clone()))).await;
+        let mut gateway = gateway.expose_found("found", move || Some(vault.clone()));
+        for name in ["plain", "vault", "found"] {
+            gateway = gateway.expose_methods(name, METHODS);
+        }
+        let web = Web::of(gateway).await;
         let mut socket = Socket::open(web, "/socket", &[]).await.unwrap();
         for (name, service) in [("vault", "vault.Vault"), ("found", "found.Found")] {
             let there = r#""there""#.to_owned();
@@ -93,7 +99,7 @@ async fn an_exposed_entity_is_still_reached_after_it_has_moved_to_the_gateways_n
     let web = loop {
         let vault = vaults.next().unwrap();
         if vault.node().await.unwrap() == "there" {
-            break Web::of(Gateway::new(&here).expose_actor("vault", &vault)).await;
+            break Web::of(Gateway::new(&here).expose_actor("vault", &vault).expose_methods("vault", METHODS)).await;
         }
     };
     assert_eq!(web.post("/vault/add", r#"{"n":1}"#).await, (200, "1".into()));
@@ -107,7 +113,7 @@ async fn a_method_sees_the_ip_address_of_the_client_if_the_gateway_knows_it() {
     let node = host("here", &MemoryStore::new()).start().await.unwrap();
     node.register("named", &node.spawn(Vault(0))).unwrap();
     let gateway = Gateway::new(&node).expose("named").expose_actor("vault", &node.spawn(Vault(0)));
-    let gateway = gateway.expose_entities::<Vault>("vaults").admit(async |_: &mut _| Ok(()));
+    let gateway = gateway.expose_entities::<Vault>("vaults").expose_methods("vaults", METHODS).admit(super::anyone);
     let routes = Router::new().fallback_service(gateway.clone().into_service().unwrap());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let informed = Web(listener.local_addr().unwrap());

@@ -1,6 +1,6 @@
 //! Requests that are sent again.
 
-use distributed_actor::{Gateway, MemoryStore, Node, entities::Entities};
+use distributed_actor::{MemoryStore, Node, entities::Entities};
 use hyper::http::request::Builder;
 
 use super::{Board, ask, gateway, loaded, members, node, post};
@@ -69,7 +69,7 @@ async fn a_numbered_call_does_not_run_again_after_its_client_has_gone_on() {
 #[tokio::test]
 async fn without_users_the_limit_on_keys_applies_to_each_token() {
     let node = Node::builder().entities(Entities::<Board>::new(MemoryStore::new()).keys_max(1)).start().await.unwrap();
-    let gateway = Gateway::new(&node).expose_entities::<Board>("boards");
+    let gateway = super::boards(&node);
     let web = Web::of(gateway.admit(async |_: &mut distributed_actor::gateway::Admission| Ok(()))).await;
     let add = async |token, key| ask(web, keyed("/boards/a/add", token, key), r#"{"n": 1}"#).await;
     assert_eq!(add("a", "first").await, (200, "1".into()));

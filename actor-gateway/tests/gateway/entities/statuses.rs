@@ -75,7 +75,8 @@ impl Front {
 async fn an_error_of_the_system_stays_one_through_a_front_actor() {
     let node = Node::builder().start().await.unwrap();
     node.register("front", &node.spawn(Front)).unwrap();
-    let web = Web::of(Gateway::new(&node).error_status(|_: &Refused| ErrorStatus::UNAUTHENTICATED)).await;
+    let web =
+        Web::of(Gateway::new(&node).expose("front").error_status(|_: &Refused| ErrorStatus::UNAUTHENTICATED)).await;
     for method in ["plain", "call", "nested", "wrapped"] {
         for (at, (error, status)) in errors().into_iter().enumerate() {
             let answer =

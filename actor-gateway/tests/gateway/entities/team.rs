@@ -133,7 +133,8 @@ pub(super) async fn nodes(is_cluster: bool) -> Vec<Node> {
     let store = MemoryStore::new();
     let mut nodes = Vec::<Node>::new();
     for _ in 0..=usize::from(is_cluster) {
-        let builder = Node::builder().listen("tcp://127.0.0.1:0").join(nodes.first().map(Node::address));
+        let builder =
+            Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).join(nodes.first().map(Node::address));
         nodes.push(builder.entities::<Team>(store.clone()).start().await.unwrap());
     }
     for node in &nodes {
@@ -147,22 +148,25 @@ pub(super) async fn nodes(is_cluster: bool) -> Vec<Node> {
 
 /// The token or the cookie `user` is the user's name. The counts `logout <name>` and `role <name>` are the sessions.
 pub(super) fn gateway(node: &Node) -> Gateway {
-    Gateway::new(node).expose_entities::<Team>("teams").admit(async |request: &mut Admission| {
-        let user = request.token().or(request.cookie("user")).ok_or(Denied::Unauthenticated)?.to_owned();
-        count(format!("asked again {user}"), request.is_repeated().into());
-        count(format!("admitted {user}"), 1);
-        match &*user {
-            _ if count(format!("logout {user}"), 0) > 0 => return Err(Denied::Forbidden),
-            "eager" => {
-                return Err(distributed_actor::gateway::ErrorStatus::RESOURCE_EXHAUSTED
-                    .header("retry-after", 7)
-                    .into());
+    let methods = ["ban", "say", "follow", "last", "present", "scores", "then"];
+    Gateway::new(node).expose_entities::<Team>("teams").expose_methods("teams", methods).admit(
+        async |request: &mut Admission| {
+            let user = request.token().or(request.cookie("user")).ok_or(Denied::Unauthenticated)?.to_owned();
+            count(format!("asked again {user}"), request.is_repeated().into());
+            count(format!("admitted {user}"), 1);
+            match &*user {
+                _ if count(format!("logout {user}"), 0) > 0 => return Err(Denied::Forbidden),
+                "eager" => {
+                    return Err(distributed_actor::gateway::ErrorStatus::RESOURCE_EXHAUSTED
+                        .header("retry-after", 7)
+                        .into());
+                }
+                "brief" => request.expire_after(std::time::Duration::from_secs(2)),
+                _ => {}
             }
-            "brief" => request.expire_after(std::time::Duration::from_secs(2)),
-            _ => {}
-        }
-        request.set_metadata("role", count(format!("role {user}"), 0));
-        request.set_metadata("user", user);
-        Ok(())
-    })
+            request.set_metadata("role", count(format!("role {user}"), 0));
+            request.set_metadata("user", user);
+            Ok(())
+        },
+    )
 }

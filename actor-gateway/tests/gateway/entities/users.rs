@@ -159,11 +159,13 @@ async fn only_pages_of_known_sites_bring_cookies_and_no_error_is_cached() {
 #[tokio::test]
 async fn only_listed_methods_are_exposed_and_a_wrong_list_is_refused() {
     let node = &nodes(false).await[0];
-    let listing = gateway(node).expose_methods("teams", ["say"]).expose_methods("teams", ["last"]);
+    let teams = Gateway::new(node).expose_entities::<Team>("teams").admit(super::anyone);
+    let listing = teams.expose_methods("teams", ["say"]).expose_methods("teams", ["last"]);
     assert!(listing.typescript().contains("\"say\"") && !listing.typescript().contains("\"ban\""));
     let web = Web::of(listing).await;
     assert_eq!(ask(web, post("/teams/a/ban", "anna"), r#"{"users": []}"#).await.0, 404);
     assert_eq!(ask(web, get("/teams/a/last", "anna"), "").await.0, 200);
+    assert_eq!(ask(web, get("/teams/a/scores", "anna").header("accept", "text/event-stream"), "").await.0, 404);
     assert_eq!(web.openapi().await["paths"].as_object().unwrap().len(), 2);
     let status = crate::grpc::wire::unary(web.0, "teams.Teams/Ban", &[]).await.unwrap_err();
     assert_eq!(status.code(), tonic::Code::Unimplemented);
@@ -210,7 +212,7 @@ async fn a_key_that_an_ordinary_actor_ignores_is_reported() {
     let node = &nodes(false).await[0];
     let gateway =
         Gateway::new(node).expose_entities::<Team>("teams").expose_actor("team", &node.spawn(Team::default()));
-    let web = Web::of(gateway).await;
+    let web = Web::of(gateway.expose_methods("teams", ["say"]).admit(super::anyone)).await;
     for (path, status) in [("/team/say", Some("ignored")), ("/teams/a/say", None)] {
         let answer = web.send(Request::post(path).header("idempotency-key", "k"), r#"{"text": "a"}"#).await;
         assert_eq!(answer.headers.get("idempotency-status").map(|value| value.to_str().unwrap()), status);

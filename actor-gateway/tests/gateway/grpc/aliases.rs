@@ -93,7 +93,7 @@ impl Till {
 async fn a_variant_is_read_under_each_of_its_names_and_written_under_its_own() {
     let node = Node::builder().start().await.unwrap();
     node.register("till", &node.spawn(Till)).unwrap();
-    let address = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address();
+    let address = Gateway::new(&node).expose("till").serve("127.0.0.1:0").await.unwrap().address();
     for (sent, own) in [
         ("Red", "Red"),
         ("Crimson", "Red"),
@@ -127,7 +127,7 @@ async fn a_variant_is_read_under_each_of_its_names_and_written_under_its_own() {
 async fn an_enum_with_a_tag_and_content_is_a_value_in_the_form_of_its_json() {
     let node = Node::builder().start().await.unwrap();
     node.register("till", &node.spawn(Till)).unwrap();
-    let address = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address();
+    let address = Gateway::new(&node).expose("till").serve("127.0.0.1:0").await.unwrap().address();
     for step in [Step::Up(1), Step::Say("a".into()), Step::Move { x: -1, y: 2 }, Step::Both(1, 2), Step::Stop] {
         let sent = value(&json!(step));
         let walk = [bytes(number("step"), &sent), varint(number("id"), -1)].concat();

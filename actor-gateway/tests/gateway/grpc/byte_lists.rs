@@ -64,7 +64,7 @@ impl Files {
 async fn a_list_of_bytes_beside_names_arrives_whole_at_any_length() {
     let node = Node::builder().start().await.unwrap();
     node.register("files", &node.spawn(Files)).unwrap();
-    let address = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address();
+    let address = Gateway::new(&node).expose("files").serve("127.0.0.1:0").await.unwrap().address();
     for length in [1, 1023, 1024, 3_500_000] {
         let upload = bytes(number("data"), data(length));
         let message = bytes(1, &upload);

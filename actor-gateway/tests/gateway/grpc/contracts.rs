@@ -157,6 +157,24 @@ async fn an_actor_serves_a_contract_with_its_names_and_numbers() {
 }
 
 #[tokio::test]
+async fn a_contract_alone_exposes_only_its_own_service() {
+    let (node, address) = bank(|gateway| gateway).await;
+    node.register("other", &node.spawn(Bank)).unwrap();
+    let web = crate::web::Web(address);
+    for path in ["/bank/set_limit", "/other/set_limit"] {
+        assert_eq!(web.post(path, "{}").await.0, 404, "{path}");
+    }
+    assert!(web.openapi().await["paths"].as_object().unwrap().is_empty());
+    assert_eq!(unary(address, "other.Other/SetLimit", &[]).await.unwrap_err().code(), Code::Unimplemented);
+    assert!(reflect(address).await.0.iter().all(|name| !name.contains("other")));
+
+    let (_node, address) = bank(|gateway| gateway.expose("bank")).await;
+    assert_eq!(crate::web::Web(address).post("/bank/set_limit", "{}").await.0, 400);
+    let (_node, address) = bank(|gateway| gateway.expose_methods("bank", ["pay"])).await;
+    assert_eq!(unary(address, "bank.Bank/SetLimit", &[]).await.unwrap_err().code(), Code::Unimplemented);
+}
+
+#[tokio::test]
 async fn a_served_method_chooses_its_status() {
     let (_node, address) = bank(|gateway| gateway).await;
     let status = unary(address, "bank.Bank/SetLimit", &[bytes(1, "bob")]).await.unwrap_err();
@@ -210,7 +228,7 @@ async fn what_does_not_fit_a_contract_is_refused_at_the_start() {
         assert!(all.contains(part), "{part}: {all}");
     }
     for (name, contract, part) in [
-        ("shop", contract(), "no actor is exposed as `shop`"),
+        ("shop", contract(), "no actor is registered or exposed as `shop`"),
         ("bank", contract().without("Chatt"), "`Chatt`"),
         ("bank", GrpcContract::new(BANK, "bank.Shop"), "no service `bank.Shop`, but bank.Bank"),
         ("bank", GrpcContract::new("syntax = \"proto3\";", "bank.Bank"), "cannot be read"),

@@ -158,7 +158,7 @@ impl Bank {
 async fn bank() -> (Node, SocketAddr) {
     let node = Node::builder().start().await.unwrap();
     node.register("bank", &node.spawn(Bank)).unwrap();
-    let address = Gateway::new(&node).body_max(100_000).serve("127.0.0.1:0").await.unwrap().address();
+    let address = Gateway::new(&node).expose("bank").body_max(100_000).serve("127.0.0.1:0").await.unwrap().address();
     (node, address)
 }
 
@@ -285,7 +285,8 @@ async fn health_is_checked_without_a_token_and_all_that_is_listed_is_described()
     assert_eq!(names, ["bank.Bank", "grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection"]);
     assert!(names.iter().all(|name| pool.get_service_by_name(name).is_some()));
 
-    let guarded = Gateway::new(&node).bearer_token("secret").serve("127.0.0.1:0").await.unwrap().address();
+    let guarded =
+        Gateway::new(&node).expose("bank").bearer_token("secret").serve("127.0.0.1:0").await.unwrap().address();
     assert_eq!(check(guarded, "").await.unwrap(), varint(1, 1));
     assert_refused(check(guarded, "bank.Bank").await, Code::NotFound, "");
 }
@@ -297,7 +298,7 @@ async fn a_client_that_watches_health_learns_that_the_gateway_stops() {
         async fn watch(&mut self, service: String) -> Streaming<i32>;
     }
     let node = Node::builder().start().await.unwrap();
-    let gateway = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap();
+    let gateway = Gateway::new(&node).expose("bank").serve("127.0.0.1:0").await.unwrap();
     let service = GrpcService::new(format!("http://{}", gateway.address()), "grpc.health.v1.Health");
     let mut statuses = service.connect::<dyn Health>(&node).await.unwrap().watch(String::new()).await.unwrap();
     assert_eq!(statuses.next().await, Some(Ok(1)));

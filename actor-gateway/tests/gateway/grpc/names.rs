@@ -102,10 +102,12 @@ const INJECTION: &str = "line\nmessage Injected {}\n//";
 
 async fn queues() -> (Node, SocketAddr) {
     let node = Node::builder().start().await.unwrap();
+    let mut gateway = Gateway::new(&node);
     for name in ["job_queue", "job-queue", INJECTION] {
         node.register(name, &node.spawn(Queue(name))).unwrap();
+        gateway = gateway.expose(name);
     }
-    let address = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address();
+    let address = gateway.serve("127.0.0.1:0").await.unwrap().address();
     (node, address)
 }
 

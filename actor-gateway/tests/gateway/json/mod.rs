@@ -27,7 +27,7 @@ struct Site {
 async fn local(settings: fn(Gateway) -> Gateway) -> Site {
     let node = Node::builder().start().await.unwrap();
     node.register("zoo", &node.spawn(Zoo)).unwrap();
-    Site { web: Web::of(settings(Gateway::new(&node))).await, _nodes: vec![node] }
+    Site { web: Web::of(settings(Gateway::new(&node).expose("zoo"))).await, _nodes: vec![node] }
 }
 
 async fn remote() -> Site {
@@ -272,7 +272,7 @@ async fn references_do_not_pass_the_gateway_inside_any_type() {
     let node = Node::builder().start().await.unwrap();
     let hider = node.spawn(Hider);
     node.register("hider", &hider).unwrap();
-    let web = Web::of(Gateway::new(&node)).await;
+    let web = Web::of(Gateway::new(&node).expose("hider")).await;
     for (method, body, expected, why) in [
         ("open", json!({}), 404, "reference"),
         ("hidden", json!({ "is_actor": true }), 500, "reference"),
@@ -291,7 +291,8 @@ async fn any_name_of_an_actor_has_a_path_and_an_id_of_its_own() {
     for name in names {
         node.register(name, &node.spawn(Hider)).unwrap();
     }
-    let web = Web::of(Gateway::new(&node).authorize(|_, _, method| method.method() == "take")).await;
+    let gateway = names.into_iter().fold(Gateway::new(&node), Gateway::expose);
+    let web = Web::of(gateway.authorize(|_, _, method| method.method() == "take")).await;
     let document = web.openapi().await;
     let mut ids = std::collections::BTreeSet::new();
     for (path, item) in document["paths"].as_object().unwrap() {

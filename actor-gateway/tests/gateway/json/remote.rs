@@ -90,7 +90,9 @@ async fn start(name: &str, configure: impl FnOnce(NodeBuilder) -> NodeBuilder) -
 
 async fn expose(node: &Node, office: &ActorRef<Office>) -> Web {
     let status = |refusal: &Refusal| refusal.is_missing.then_some(ErrorStatus::NOT_FOUND);
-    Web::of(Gateway::new(node).expose_actor("office", office).error_status(status).pass_header("x-user")).await
+    let methods = ["person", "people", "sign_up", "password", "refuse", "user"];
+    let gateway = Gateway::new(node).expose_actor("office", office).expose_methods("office", methods);
+    Web::of(gateway.error_status(status).pass_header("x-user")).await
 }
 
 /// Checks that an office answers as it does on the gateway's own node.
@@ -143,8 +145,8 @@ async fn the_error_policies_of_both_nodes_apply() {
 
 #[tokio::test]
 async fn an_entity_does_so_for_a_gateway_outside_its_cluster() {
-    let there = start("there", |node| node.entities::<Office>(MemoryStore::new())).await;
-    let here = start("here", |node| node).await;
+    let there = start("there", |node| node.trust(|_| true).entities::<Office>(MemoryStore::new())).await;
+    let here = start("here", |node| node.trust(|_| true)).await;
     here.connect(there.address()).await.unwrap();
     check(expose(&here, &here.entity("key")).await).await;
 }
@@ -152,8 +154,9 @@ async fn an_entity_does_so_for_a_gateway_outside_its_cluster() {
 #[tokio::test]
 async fn an_entity_does_so_on_whichever_member_it_runs() {
     let store = MemoryStore::new();
-    let there = start("there", |node| node.entities::<Office>(store.clone()).join(None::<&str>)).await;
-    let here = start("here", |node| node.entities::<Office>(store.clone()).join([there.address()])).await;
+    let there = start("there", |node| node.trust(|_| true).entities::<Office>(store.clone()).join(None::<&str>)).await;
+    let here =
+        start("here", |node| node.trust(|_| true).entities::<Office>(store.clone()).join([there.address()])).await;
     for node in [&here, &there] {
         node.cluster().wait_until(|view| view.members().len() == 2, Duration::from_secs(60)).await.unwrap();
     }

@@ -64,7 +64,11 @@ pub(super) async fn call_in_json(
     let begun = now();
     match pass_on(&actor, body.clone(), call.clone(), &handler).await {
         Ok(Some(result)) => handler.send(result),
-        Err(error) => handler.on_failure(error),
+        Err(error) => {
+            // The client is not shown which address has failed.
+            inner.failure_log.note_no_server(method, &error);
+            handler.on_failure(error);
+        }
         Ok(None) => {
             call.timeout = call.timeout.saturating_sub(now().saturating_duration_since(begun));
             let decoder = NodeDecoder::new(body, Vec::new(), inner.decode_context().with_json(Some(forms)));

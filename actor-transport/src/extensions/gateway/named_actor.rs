@@ -17,8 +17,12 @@ use crate::node::{
         encoded::{Encoded, ErrorJudge, WrittenArguments},
         failures::Served,
         here::{EncodedCall, RunningCall},
+        passing::Audience,
     },
-    intercept::entry::{LetIn, let_in},
+    intercept::{
+        entry::{LetIn, let_in},
+        names::ReachedAs,
+    },
     system::NodeHandler,
 };
 
@@ -33,6 +37,8 @@ pub struct NamedActor {
     target: Target,
     /// Set by a gateway that reads results by their schema.
     wants_names: Option<bool>,
+    /// The name under which a gateway has found the actor.
+    exposed_as: Option<Arc<str>>,
 }
 
 /// How calls reach the actor: directly on this node, or through a reference.
@@ -65,14 +71,14 @@ impl Node {
     pub fn referenced(&self, actor: &AnyRef<Self>) -> NamedActor {
         let id = *actor.id();
         let target = Target::Reference(actor.clone());
-        NamedActor { inner: self.inner.clone(), wants_names: None, id, target }
+        NamedActor { inner: self.inner.clone(), wants_names: None, exposed_as: None, id, target }
     }
 
     /// Returns an actor of this node. Calls of an entity do not follow it to another node.
     #[doc(hidden)]
     #[must_use]
     pub fn local_actor(&self, id: ActorId, actor: AnyLocal<Self>) -> NamedActor {
-        NamedActor { inner: self.inner.clone(), wants_names: None, id, target: Target::Local(actor) }
+        NamedActor { inner: self.inner.clone(), wants_names: None, exposed_as: None, id, target: Target::Local(actor) }
     }
 
     /// Returns the structure of a method's types in JSON.
@@ -95,6 +101,16 @@ impl NamedActor {
         self.wants_names = Some(wants_names);
     }
 
+    /// Names the actor for the interceptors of its calls.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn exposed_as(mut self, name: &str) -> Self {
+        if self.has_interceptors() {
+            self.exposed_as = Some(name.into());
+        }
+        self
+    }
+
     /// Returns the actor's id.
     #[must_use]
     pub fn id(&self) -> ActorId {
@@ -112,7 +128,8 @@ impl NamedActor {
 
     /// Calls a method with encoded arguments. The call begins at once. Dropping the future cancels it.
     ///
-    /// It passes the node's [interceptors](crate::NodeBuilder::intercept), without a credential.
+    /// It passes the node's [interceptors](crate::NodeBuilder::intercept), without a credential. Errors inside its encoded
+    /// results leave out what a guest may not see, such as the addresses of backends.
     pub fn call(
         &self,
         method: &'static MethodInfo,
@@ -187,7 +204,11 @@ impl NamedActor {
             return Err(self.refuse_in_shutdown(method, &header));
         }
         header.with_rare(|rare| rare.credential = token.map(Credential::new));
-        let_in(&self.inner, self.inner.served_call(self.id, method, self.types_of(method), length), header).await
+        let mut described = self.inner.served_call(self.id, method, self.types_of(method), length);
+        if let Some(name) = &self.exposed_as {
+            described.directory = Arc::new(ReachedAs { inner: self.inner.clone(), name: name.clone() });
+        }
+        let_in(&self.inner, described, header).await
     }
 
     fn types_of(&self, method: &MethodInfo) -> Option<MethodTypes> {
@@ -236,6 +257,7 @@ impl NamedActor {
     ) -> EncodedCall {
         let (mut encoded, mut handler) = EncodedCall::new(&self.inner, method);
         handler.is_json = json.is_some();
+        handler.audience = Audience::Stranger;
         handler.wants_names = self.wants_names;
         handler.judge = judge.map(Box::new);
         // Where possible, the JSON is passed on as it is, and only the actor's own node decodes it.

@@ -76,6 +76,7 @@ pub(crate) struct FailureLog {
     refused: LogLimit,
     failed: LogLimit,
     no_server: LogLimit,
+    shortened: LogLimit,
     /// Each admits one timeout of a method in a minute, which then gets no warning.
     spared_timeouts: [LogLimit; 2],
 }
@@ -293,6 +294,20 @@ pub(crate) fn report_dropped(link: &PeerLink, instance: u64, called: &RemoteMeth
 }
 
 impl FailureLog {
+    /// Writes the whole text of a method's error, of which a guest or the client of a gateway gets only the beginning.
+    #[cold]
+    pub(crate) fn note_shortened(&self, method: &str, whole: &str) {
+        if let Some(line) = self.shortened.admit(method) {
+            tracing::warn!(
+                target: TARGET,
+                method = %OneLine(method),
+                error = %OneLine(whole),
+                skipped = line.skipped,
+                "a method has failed, and its untrusted caller gets only the beginning of this error"
+            );
+        }
+    }
+
     /// Writes a warning if a call of this node has found no server, which therefore cannot report it.
     pub(crate) fn note_no_server(&self, method: &'static MethodInfo, error: &SystemError) {
         let is_unseen = matches!(

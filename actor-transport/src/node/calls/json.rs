@@ -14,7 +14,7 @@ use super::{
     arguments::NodeDecoder,
     encoded::{Encoded, EncodedItems},
     encoded_reply::{EncodedReply, EncodedResult, ReplyTo},
-    passing::{Departing, ItemBatch, ItemSource},
+    passing::{Audience, Departing, ItemBatch, ItemSource},
     reply::NodeReply,
 };
 use crate::node::system::NodeHandler;
@@ -56,6 +56,8 @@ pub(super) fn open(method: &'static MethodInfo, body: Bytes, reply: NodeReply) -
     let link = reply.link.clone();
     let mut handler = EncodedReply::new(&link.inner, method, ReplyTo::Gateway(Box::new(reply)));
     handler.is_json = true;
+    // The gateway passes the JSON to its client as it is.
+    handler.audience = Audience::Stranger;
     (NodeDecoder::of_json(body, link, json_forms()), NodeHandler::Encoded(handler))
 }
 

@@ -101,7 +101,7 @@ fn gateway() -> SocketAddr {
     run_apart(1, async move {
         let node = Node::builder().start().await.unwrap();
         node.register("greeter", &node.spawn(Greeter)).unwrap();
-        started.send(Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address()).unwrap();
+        started.send(Gateway::new(&node).expose("greeter").serve("127.0.0.1:0").await.unwrap().address()).unwrap();
         std::future::pending::<()>().await;
     });
     address.recv().unwrap()
