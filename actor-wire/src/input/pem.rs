@@ -18,12 +18,13 @@ const LABELS: [&str; 7] = ["CERTIFICATE", "TRUSTED CERTIFICATE", "X509", "X.509"
 const OTHER_MARKERS: [&str; 2] = ["\x06\x03\x55", "LS0tLS1CRUdJ"];
 
 const OTHER_FORMAT: &str = "something that cannot be read as PEM, or as one item in DER; it may be \
-    a Java keystore (make it PKCS #12 with `keytool -importkeystore -srckeystore FILE -destkeystore new.p12`), \
+    base64 without BEGIN and END markers, as `kubectl` prints a secret (decode it with `base64 -d`), \
     PKCS #12 (convert it with `openssl pkcs12 -nodes -in FILE`), \
-    PKCS #7 (convert it with `openssl pkcs7 -inform DER -print_certs -in FILE`), \
     an encrypted key (remove its password with `openssl pkey -in FILE`), \
-    base64, as `kubectl` prints a secret (decode it with `base64 -d`), \
-    or DER that is truncated or joined (convert each part with `openssl x509`, `crl` or `pkey`, and join the PEM)";
+    PKCS #7 (convert it with `openssl pkcs7 -inform DER -print_certs -in FILE`), \
+    a Java keystore (make it PKCS #12 with `keytool -importkeystore -srckeystore FILE -destkeystore new.p12`), \
+    or DER that is truncated, joined or followed by a line break \
+    (convert each part with `openssl x509`, `crl` or `pkey`, and join the PEM)";
 
 const BLOCK_CAUSES: &str = "be truncated or damaged (copy it again), be commented out (delete it), \
     stand in quotes or have `\\n` or spaces in place of line breaks (give its BEGIN and END markers lines of their own), \
@@ -40,7 +41,8 @@ pub enum PemError {
     #[error(
         "only {read} of {marked} blocks with certificates or revocation lists can be read; a block may {BLOCK_CAUSES}, \
          be PKCS #7 (convert it with `openssl pkcs7 -print_certs -in FILE`), \
-         or have another label, such as TRUSTED CERTIFICATE (convert it with `openssl x509 -in FILE`)"
+         or have another label, such as TRUSTED CERTIFICATE (convert it with `openssl x509 -in FILE`); \
+         a comment that has the words of a marker counts as a block (delete it)"
     )]
     Skipped { read: usize, marked: usize },
     #[error(
@@ -122,7 +124,25 @@ fn blocks(file: &[u8]) -> Result<Vec<(Kind, Vec<u8>)>, PemError> {
     if read < marked {
         return Err(PemError::Skipped { read, marked });
     }
+    if has_bare_base64(&lines) {
+        return Err(PemError::OtherFormat);
+    }
     Ok(items)
+}
+
+/// Returns `true` if a full line of base64 stands outside the blocks. It may be a revocation list that lacks its markers.
+fn has_bare_base64(lines: &[&str]) -> bool {
+    let mut is_in_block = false;
+    for line in lines {
+        is_in_block = !line.contains("-END ") && (is_in_block || line.contains("-BEGIN "));
+        let is_base64 = line.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte));
+        // A fingerprint has no letter beyond F, and neither has the line below a heading.
+        let is_data = || line.contains(|letter| matches!(letter, 'g'..='z' | 'G'..='Z'));
+        if !is_in_block && line.len() >= 60 && is_base64 && is_data() {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns a text that has all markers of a file, even if some parts of it are in UTF-16 and others are not.

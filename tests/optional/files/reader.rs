@@ -1,6 +1,7 @@
 //! The reader that all parts share.
 
 use actor_wire::{input::pem, split_mix};
+use base64::{Engine, prelude::BASE64_STANDARD};
 use transport_security::DevelopmentCa;
 
 use super::saved::{assert_discreet, block, der, forms, pem_forms, pkcs_7, refused_forms, value};
@@ -62,6 +63,7 @@ fn comments_and_blocks_without_certificates_do_no_harm() {
     let headers = "KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n";
     for other in [
         "Bag Attributes\n    friendlyName: node\nsubject=CN = BACKEND CERTIFICATE\n".into(),
+        format!("An authority\n{}\n{}\n", "=".repeat(64), "0123456789abcdef".repeat(4)),
         block("EC PARAMETERS", b"any"),
         block("DH PARAMETERS", &value(0x30, &[&[2, 1, 23, 2, 1, 2]])),
         block("ENCRYPTED PRIVATE KEY", b"any"),
@@ -89,6 +91,7 @@ fn a_bundle_with_a_part_that_would_be_skipped_is_refused_with_the_cure() {
         (format!("#{good}"), "commented out (delete it)"),
         (format!("#\u{feff}{good}"), "commented out (delete it)"),
         (format!("DISABLED {good}"), "commented out (delete it)"),
+        ("# Paste all from BEGIN CERTIFICATE on.".into(), "a comment that has the words of a marker"),
         (good.escape_debug().to_string(), "lines of their own"),
         (good.replace("CERTIFICATE", "TRUSTED CERTIFICATE"), "openssl x509 -in"),
         (good.replace("CERTIFICATE", "X509 CERTIFICATE"), "openssl x509 -in"),
@@ -98,6 +101,23 @@ fn a_bundle_with_a_part_that_would_be_skipped_is_refused_with_the_cure() {
             let error = read(&bundle).expect_err(&bundle);
             assert!(matches!(error, pem::PemError::Skipped { marked: 2, .. }), "{error}: {bundle}");
             assert_discreet(error, cure, good);
+        }
+    }
+}
+
+#[test]
+fn base64_without_markers_is_refused_beside_a_block() {
+    let ca = DevelopmentCa::new().unwrap();
+    let good = ca.pem();
+    let body: Vec<_> = good.lines().filter(|line| !line.starts_with('-')).collect();
+    let lower_case = good.replace("BEGIN CERTIFICATE", "begin x509 crl").replace("END CERTIFICATE", "end x509 crl");
+    let mut bare = vec![body.join("\n"), body.concat(), lower_case];
+    // The base64 of a marker depends on the length of the text before it.
+    bare.extend(["", "a", "ab"].map(|before| BASE64_STANDARD.encode(format!("{before}{good}"))));
+    for bad in bare {
+        for bundle in [format!("{good}{bad}"), format!("{bad}\n{good}")] {
+            assert_eq!(read(&bundle), Err(pem::PemError::OtherFormat), "{bundle}");
+            assert_eq!(pem::revocation_lists(bundle.as_bytes()), Err(pem::PemError::OtherFormat), "{bundle}");
         }
     }
 }
@@ -121,6 +141,7 @@ fn joined_der_and_keystores_are_refused_with_the_cure() {
         (certificate.repeat(2), "join the PEM"),
         ([ca.pem().as_bytes(), &certificate].concat(), "join the PEM"),
         ([&certificate, ca.pem().as_bytes()].concat(), "join the PEM"),
+        ([&certificate[..], b"\n"].concat(), "followed by a line break"),
         (keystore, "a Java keystore (make it PKCS #12 with `keytool -importkeystore"),
         (value(0x30, &[&[2, 1, 3], &value(0x30, &[])]), "openssl pkcs12 -nodes"),
     ] {
