@@ -109,7 +109,8 @@ impl FormerKinds {
             let Some(stored) = stored.as_ref().filter(|record| !record.is_vacant()) else { continue };
             let (state, original) = without_mark(stored.clone());
             let is_own = self.owns(former, original.as_deref());
-            let is_latest = entity.record.is_none() || (former.role == Role::Heir && original.is_none());
+            // A copy without its original is that of a deleted entity, or of a change that was never confirmed.
+            let is_latest = original.is_none() && (entity.record.is_none() || former.role == Role::Heir);
             if is_own && is_latest {
                 imports.push(Change { id: entity.id.clone(), epoch: entity.epoch, record: state.clone() });
                 *entity.record = Some(state);

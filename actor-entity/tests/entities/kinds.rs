@@ -259,7 +259,7 @@ async fn a_former_row_is_imported_only_if_it_is_the_latest_and_is_deleted_unless
     let cases = [
         (None, None, 2, false),
         (Some(1), None, 2, false),
-        (None, Some("Cell<u8>"), 2, false),
+        (None, Some("Cell<u8>"), 0, false),
         (Some(1), Some("Cell<u8>"), 1, false),
         (None, Some("Cell<u16>"), 0, true),
         (Some(1), Some("Cell<u16>"), 1, true),
