@@ -120,7 +120,7 @@ mod console {
         let mut actors = Vec::new();
         for _ in 0..size {
             let contact = nodes.first().map(|node| node.address().clone());
-            let node = Node::builder().listen("tcp://127.0.0.1:0").join(contact).start().await.unwrap();
+            let node = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join(contact).start().await.unwrap();
             actors.extend((0..50).map(|_| node.spawn(Counter(0))));
             nodes.push(node);
         }

@@ -4,7 +4,7 @@
 //!
 //! The runtime has one thread, and its clock stands still. Otherwise the counts would depend on the machine's speed and load,
 //! because a node measures how long methods take, and treats slow ones differently. In the remote rows, both nodes are in this
-//! process, and talk over TCP.
+//! process, and talk over TCP. The client is a guest, as by default, unless the row is named `trusted`.
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on has failed")]
 
 use distributed_actor::{
@@ -134,7 +134,11 @@ fn main() {
 }
 
 async fn run(row: String, operations: u64) {
-    let node = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let mut builder = Node::builder().listen("tcp://127.0.0.1:0");
+    if row == "count-remote-trusted-64" {
+        builder = builder.trust(|_| true);
+    }
+    let node = builder.start().await.unwrap();
     let actor = node.spawn(Subject::default());
     // A macro, so that each loop is compiled like one in a user's program.
     macro_rules! repeat {
@@ -174,7 +178,7 @@ async fn run(row: String, operations: u64) {
         "count-pool-300" => pool(&node, 300, operations).await,
         "count-pool-3000" => pool(&node, 3000, operations).await,
         "count-remote" => remote!(1, |actor| actor.add(1)),
-        "count-remote-64" => remote!(64, |actor| actor.add(1)),
+        "count-remote-64" | "count-remote-trusted-64" => remote!(64, |actor| actor.add(1)),
         "count-remote-waiting" => remote!(64, |actor| actor.add_async(1, true)),
         "count-remote-order" => remote!(64, |actor| actor.order(order())),
         "count-remote-named" => remote!(64, |actor| actor.named(Named { order: order() })),

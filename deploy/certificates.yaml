@@ -1,7 +1,7 @@
 # The certificates of the nodes and of the database. cert-manager issues and renews them.
 #
 # The authority is for this service alone, because each of its certificates may call the nodes. Only the names
-# `*.orders.internal` may join the cluster and operate on entities: see `operations_only_for` in examples/entities/orders.rs.
+# `*.orders.internal` may join the cluster and operate on entities: see `ORDERS_TRUST` in orders.yaml.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:

@@ -45,8 +45,10 @@ spec:
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
             - { name: ORDERS_CLUSTER_NAME, value: orders }
-            # The wildcard in the certificate covers this name, and the program lets only such names join. It needs no entry in DNS.
+            # The wildcard in the certificate covers this name. It needs no entry in DNS.
             - { name: ORDERS_NAME, value: $(POD_NAME).orders.internal }
+            # Other holders of a certificate may call, but neither join nor export, import or delete orders.
+            - { name: ORDERS_TRUST, value: "*.orders.internal" }
             # These addresses suit pods with IPv4 and with IPv6. `[::]` would fail on a kernel without IPv6.
             - { name: ORDERS_LISTEN, value: "tls://[$(POD_IP)]:5301" }
             - { name: ORDERS_ADVERTISE, value: "tls://[$(POD_IP)]:5301" }

@@ -42,13 +42,15 @@ impl Room {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let house = Node::builder().listen("tcp://127.0.0.1:0").start().await?;
+    // Only nodes that trust each other can pass on the references of third nodes.
+    let builder = || Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true);
+    let house = builder().start().await?;
     let room = house.spawn(Room::default());
     house.register("room", &room)?;
 
     let mut visitors = Vec::new();
     for name in ["Anna", "Bert", "Cleo"] {
-        let node = Node::builder().name(name).listen("tcp://127.0.0.1:0").start().await?;
+        let node = builder().name(name).start().await?;
         let room: ActorRef<Room> = node.lookup(house.address(), "room").await?;
         let me = node.spawn(Member { name: name.into() });
         for other in room.join(me.clone()).await? {

@@ -61,7 +61,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 /// One of the three processes.
 async fn member(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
     let exit = distributed_actor::signal::wait_for_exit(); // from here on, no signal is missed
-    let builder = Node::builder().name(name).label("role", "worker");
+    let builder = Node::builder().trust(|_| true); // members must trust each other
+    let builder = builder.name(name).label("role", "worker");
     let node = builder.listen("tcp://127.0.0.1:0").join([contact]).start().await?;
     parent::or_asks_to_end(exit).await;
     node.shutdown().await;
@@ -71,7 +72,8 @@ async fn member(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
 /// The process that was started by hand.
 async fn control() -> Result<(), Box<dyn Error>> {
     let none: Option<&str> = None;
-    let node = Node::builder().name("control").listen("tcp://127.0.0.1:0").join(none).start().await?;
+    let builder = Node::builder().trust(|_| true);
+    let node = builder.name("control").listen("tcp://127.0.0.1:0").join(none).start().await?;
     let mut processes = BTreeMap::new();
     for name in NAMES {
         processes.insert(name, parent::start(&[name, node.address().as_str()], Stdio::null())?);

@@ -130,7 +130,8 @@ impl Shop {
         let mut nodes: Vec<Node> = Vec::new();
         for name in NODES {
             let contact = nodes.first().map(|first| first.address().clone());
-            let builder = Node::builder().name(name).cluster_name("shop").listen("tcp://127.0.0.1:0");
+            let builder = Node::builder().trust(|_| true); // members must trust each other
+            let builder = builder.name(name).cluster_name("shop").listen("tcp://127.0.0.1:0");
             nodes.push(builder.join(contact).start().await?);
         }
         for node in &nodes {

@@ -58,8 +58,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 /// One of the processes that do the work.
 async fn serve(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
     let exit = distributed_actor::signal::wait_for_exit(); // from here on, no signal is missed
-    let node =
-        Node::builder().name(name).cluster_name("jobs").listen("tcp://127.0.0.1:0").join([contact]).start().await?;
+    let builder = Node::builder().trust(|_| true); // members must trust each other
+    let node = builder.name(name).cluster_name("jobs").listen("tcp://127.0.0.1:0").join([contact]).start().await?;
     let registry = Registry::of(&node)?;
     let workers = [node.spawn(Worker), node.spawn(Worker)];
     for worker in &workers {
@@ -74,7 +74,8 @@ async fn serve(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
 /// The process that was started by hand.
 async fn submit() -> Result<(), Box<dyn Error>> {
     let none: Option<&str> = None;
-    let node = Node::builder().cluster_name("jobs").listen("tcp://127.0.0.1:0").join(none).start().await?;
+    let builder = Node::builder().trust(|_| true);
+    let node = builder.cluster_name("jobs").listen("tcp://127.0.0.1:0").join(none).start().await?;
     let start = |name| parent::start(&[name, node.address().as_str()], Stdio::null());
     let mut processes = [start("one")?, start("two")?];
     let registry = Registry::of(&node)?;

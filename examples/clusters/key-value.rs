@@ -73,7 +73,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut nodes: Vec<Node> = Vec::new();
     for _ in 0..NODES {
         let contact = nodes.first().map(|first| first.address().clone());
-        nodes.push(Node::builder().listen("tcp://127.0.0.1:0").join(contact).start().await?);
+        let builder = Node::builder().trust(|_| true); // members must trust each other
+        nodes.push(builder.listen("tcp://127.0.0.1:0").join(contact).start().await?);
     }
     let [a, b, c] = &nodes[..] else { return Err("there are three".into()) };
     let (a, b, _c) = tokio::try_join!(Store::open(a), Store::open(b), Store::open(c))?;

@@ -53,7 +53,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 }
 
 async fn run(listen: &str, name: &str, peer: &str, contact: Option<&String>) -> Result<(), Box<dyn Error>> {
-    let node = Node::builder().name(name).listen(listen).join(contact).start().await?;
+    let builder = Node::builder().trust(|_| true); // members must trust each other
+    let node = builder.name(name).listen(listen).join(contact).start().await?;
     let view = node.cluster().wait_until(|view| view.named(peer).is_some(), Duration::from_secs(5)).await?;
     let peer = view.named(peer).ok_or("the peer is there")?;
 

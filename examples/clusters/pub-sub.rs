@@ -43,8 +43,9 @@ async fn publish(node: &Node, name: &str, message: &str) -> Result<usize, Box<dy
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let here = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).start().await?;
-    let there = Node::builder().listen("tcp://127.0.0.1:0").join([here.address()]).start().await?;
+    let member = || Node::builder().trust(|_| true); // members must trust each other
+    let here = member().listen("tcp://127.0.0.1:0").join(None::<&str>).start().await?;
+    let there = member().listen("tcp://127.0.0.1:0").join([here.address()]).start().await?;
 
     let ada = here.spawn(Subscriber::default());
     let bob = there.spawn(Subscriber::default());

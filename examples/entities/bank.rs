@@ -70,6 +70,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 /// The process that keeps the accounts.
 async fn keep_accounts(address: &str, folder: &str) -> Result<(), Box<dyn Error>> {
     let node = Node::builder()
+        .trust(|_| true) // the branches and the customer
         .listen(address)
         .join(None::<&str>)
         .entities::<Account>(FileStore::open(folder)?)
@@ -81,7 +82,8 @@ async fn keep_accounts(address: &str, folder: &str) -> Result<(), Box<dyn Error>
 
 /// A process whose customer pays 500 cents to anna, in 100 transfers.
 async fn run_branch(contact: &str, own: &str) -> Result<(), Box<dyn Error>> {
-    let node = Node::builder().listen("tcp://127.0.0.1:0").join([contact]).start().await?;
+    let builder = Node::builder().trust(|_| true); // members must trust each other
+    let node = builder.listen("tcp://127.0.0.1:0").join([contact]).start().await?;
     let account: ActorRef<Account> = node.entity(own);
     let patience = Duration::from_secs(60);
     for round in 1..=100 {

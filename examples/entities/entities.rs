@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use distributed_actor::{ActorRef, FileStore, Node, distributed_actor};
+use distributed_actor::{ActorRef, FileStore, Node, distributed_actor, entities::Entities};
 use serde::{Deserialize, Serialize};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -73,7 +73,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
 /// Runs the bank.
 async fn serve(folder: &str, address: &str) -> Result<(), Box<dyn std::error::Error>> {
-    let node = Node::builder().listen(address).entities::<Account>(FileStore::open(folder)?).start().await?;
+    let accounts = Entities::new(FileStore::open(folder)?).open_to_guests().guest_methods(["deposit", "balance"]);
+    let node = Node::builder().listen(address).entities::<Account>(accounts).start().await?;
     println!("{}", node.address());
     std::future::pending().await
 }

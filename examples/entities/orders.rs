@@ -9,9 +9,7 @@
 
 use std::{env, error::Error, io, net::SocketAddr, process::ExitCode};
 
-use distributed_actor::{
-    Context, Gateway, MemoryStore, Node, PostgresStore, distributed_actor, security::operations_only_for, signal,
-};
+use distributed_actor::{Context, Gateway, MemoryStore, Node, PostgresStore, distributed_actor, signal};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -72,10 +70,10 @@ async fn main() -> ExitCode {
 async fn run() -> Result<(), Box<dyn Error>> {
     let exit = signal::wait_for_exit(); // from here on, no signal is missed
 
-    // The environment replaces this address, and adds certificates and the other members.
-    let builder = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).from_env("ORDERS")?;
-    // Other holders of a certificate may call, but neither join nor export, import or delete orders.
-    let builder = builder.authorize(operations_only_for(["*.orders.internal"]));
+    // A cluster of one node, which trusts no peer.
+    let builder = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).trust(|_| false);
+    // The environment replaces the address, and adds certificates, the other members, and the names to trust.
+    let builder = builder.from_env("ORDERS")?;
     let builder = match env::var("DATABASE_URL") {
         Ok(address) => builder.entities::<Order>(PostgresStore::connect(&address).await?),
         Err(_) => builder.entities::<Order>(MemoryStore::new()),

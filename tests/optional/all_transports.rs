@@ -55,6 +55,7 @@ impl Place {
         let tls = self.ca.tls(name).unwrap();
         Node::builder()
             .name(name)
+            .trust(|_| true)
             .transport(self.memory.clone())
             .transport(UnixTransport::new())
             .transport(TcpTransport::new())

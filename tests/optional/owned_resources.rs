@@ -168,7 +168,7 @@ impl Drop for SlowDrop {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn another_node_hears_of_the_end_when_the_stream_is_gone() {
-    let node = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let node = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").start().await.unwrap();
     let client = self::node().await;
     for (is_pool, is_kill) in [(false, false), (false, true), (true, false), (true, true)] {
         let is_dropped = Arc::new(AtomicBool::new(false));

@@ -49,5 +49,5 @@ async fn a_method_learns_from_which_node_and_proven_name_its_call_came() {
 
 async fn node(ca: &DevelopmentCa, name: &str) -> Node {
     let transport = TlsTransport::new(ca.tls(name).unwrap());
-    Node::builder().transport(transport).listen("tls://127.0.0.1:0").start().await.unwrap()
+    Node::builder().trust(|_| true).transport(transport).listen("tls://127.0.0.1:0").start().await.unwrap()
 }

@@ -373,7 +373,8 @@ async fn orderly_stop() {
     let mut nodes = Vec::<Node>::new();
     for _ in 0..3 {
         let contact = nodes.first().map(|node| node.address().clone());
-        let node = Node::builder().listen("tcp://127.0.0.1:0").join(contact).entities::<Item>(store.clone());
+        let node =
+            Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join(contact).entities::<Item>(store.clone());
         nodes.push(node.start().await.unwrap());
     }
     for node in &nodes {
@@ -446,7 +447,7 @@ mod postgres {
     pub(super) async fn serve(contact: &str) {
         let store = PostgresStore::connect(&std::env::var("DATABASE").unwrap()).await.unwrap();
         let contact = Some(contact).filter(|contact| !contact.is_empty());
-        let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contact);
+        let builder = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join(contact);
         let node = builder.entities::<Item>(store).start().await.unwrap();
         println!("{}", node.address());
         std::future::pending().await

@@ -42,11 +42,11 @@ struct Client {
 }
 
 pub(crate) async fn trusted(meter: &mut Meter, size: usize) -> Outcome {
-    come_and_go(meter, size, listening()).await
+    come_and_go(meter, size, listening().trust(|_| true)).await
 }
 
 pub(crate) async fn guests(meter: &mut Meter, size: usize) -> Outcome {
-    come_and_go(meter, size, listening().guests()).await
+    come_and_go(meter, size, listening()).await
 }
 
 /// Measures what it costs for `size` clients to join a server, and then to leave until all their carts have ended.
@@ -70,7 +70,7 @@ async fn come_and_go(meter: &mut Meter, size: usize, builder: NodeBuilder) -> Ou
 
 /// Guests join a server that holds `size` callbacks.
 pub(crate) async fn callbacks(meter: &mut Meter, size: usize) -> Outcome {
-    let server = listening().guests().start().await?;
+    let server = listening().start().await?;
     open_shop(&server)?;
     let _regulars = Client::many(&server, REGULARS, size / REGULARS).await?;
     settle().await;

@@ -42,7 +42,8 @@ pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
 }
 
 async fn parent() -> Result<(), Box<dyn Error>> {
-    let node = Node::builder().transport(PipeTransport).listen("pipe://office").start().await?;
+    // Only its own children reach this node. They need trust to call an actor by its id.
+    let node = Node::builder().transport(PipeTransport).listen("pipe://office").trust(|_| true).start().await?;
     let (workers, mut joined) = mpsc::unbounded_channel();
     let office = node.spawn(Office { workers });
     let mut program = Command::new(env::current_exe()?);
@@ -56,7 +57,8 @@ async fn parent() -> Result<(), Box<dyn Error>> {
 
 /// Joins the office with a worker. The office's id has no address: a child reaches its parent at `pipe://parent`.
 async fn child(office: ActorId) -> Result<(), Box<dyn Error>> {
-    let node = Node::builder().transport(PipeTransport).start().await?;
+    // The parent may stop the worker.
+    let node = Node::builder().transport(PipeTransport).trust(|_| true).start().await?;
     node.introduce(office.node(), &["pipe://parent".parse()?]);
     let office: ActorRef<Office> = node.resolve(&office)?;
     let worker = node.spawn(Worker);

@@ -1,6 +1,7 @@
 //! A shop of entities that work together. `cargo run` keeps it in memory.
 //!
 //! With `DATABASE_URL`, it is in PostgreSQL. Processes then form a cluster through `SHOP_LISTEN` and `SHOP_JOIN`.
+//! `SHOP_TRUST` limits which peers they trust.
 
 mod shop;
 
@@ -15,7 +16,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         Ok(address) => Arc::new(PostgresStore::connect(&address).await?),
         Err(_) => Arc::new(MemoryStore::new()),
     };
-    let builder = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).from_env("SHOP")?;
+    let builder = Node::builder().trust(|_| true); // members must trust each other
+    let builder = builder.listen("tcp://127.0.0.1:0").join(None::<&str>).from_env("SHOP")?;
     let node = shop::open(builder, store).await?;
 
     // A key makes a call take effect once, even if this program runs again.

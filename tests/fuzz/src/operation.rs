@@ -90,7 +90,13 @@ fn with_peer(run: impl AsyncFnOnce(Node, Peer)) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
     runtime.block_on(async {
         let transport = MemoryTransport::new();
-        let node = Node::builder().transport(transport.clone()).listen("mem://node").start().await.expect("a node");
+        let node = Node::builder()
+            .trust(|_| true)
+            .transport(transport.clone())
+            .listen("mem://node")
+            .start()
+            .await
+            .expect("a node");
         let peer = Peer::connect(&transport, &node).await;
         tokio::time::timeout(TIMEOUT, run(node, peer)).await.expect("the node answers");
     });

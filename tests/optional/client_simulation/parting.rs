@@ -18,6 +18,7 @@ async fn messages_that_cross_a_goodbye_after_the_drain_time_are_reported() {
             limits.drain_time_max = drain_time;
             let server = switch.builder().limits(limits).listen("switch://a").start().await.unwrap();
             let worker = server.spawn(Worker::default());
+            server.register("worker", &worker).unwrap();
             let client = switch.client().await;
             client.connect("switch://a").await.unwrap();
             let remote: ActorRef<Worker> = client.resolve(worker.id()).unwrap();

@@ -117,6 +117,10 @@ impl World {
     async fn server(&self, place: usize) -> Node {
         let mut builder = self.builder().listen(SERVERS[place]).provide(Desk(place, self.records.clone()));
         builder = builder.limits(self.limits_of_servers.clone());
+        // Services and replicas go by name. Only trusted clients may use ids, and entities that are not open to guests.
+        if matches!(self.plan.reference, Reference::Plain | Reference::Entity) {
+            builder = builder.trust(|_| true);
+        }
         if self.plan.has_credential {
             builder = builder.admit(|call| if call.credential() == Some(CREDENTIAL) { Ok(call) } else { Err("no") });
         }

@@ -82,9 +82,10 @@ async fn assert_echo(archive: &ActorRef<Archive>) {
 
 #[tokio::test(start_paused = true)]
 async fn a_relay_passes_on_what_its_ends_compress_and_compresses_nothing_itself() {
+    let trusting = || Node::builder().trust(|_| true);
     for ends_compress in [true, false] {
-        let end = || if ends_compress { lz4(Node::builder()) } else { Node::builder() };
-        let hub = lz4(Node::builder()).listen("mem://?").start().await.unwrap();
+        let end = || if ends_compress { lz4(trusting()) } else { trusting() };
+        let hub = lz4(trusting()).listen("mem://?").start().await.unwrap();
         hub.register("board", &hub.spawn(Board::default())).unwrap();
         let host = end().start().await.unwrap();
         let client = end().start().await.unwrap();
@@ -99,7 +100,7 @@ async fn a_relay_passes_on_what_its_ends_compress_and_compresses_nothing_itself(
 
 #[tokio::test(start_paused = true)]
 async fn a_guest_calls_a_service_and_replicas() {
-    let server = start_server(lz4(Node::builder()).listen("mem://?").guests()).await;
+    let server = start_server(lz4(Node::builder()).listen("mem://?")).await;
     let client = lz4(Node::builder()).start().await.unwrap();
     let service = client.service(server.address(), "archive").unwrap();
     let replicas = client.replicas(server.address(), "archive").unwrap();
@@ -128,8 +129,8 @@ async fn a_stored_result_is_plain_and_is_compressed_for_each_caller_anew() {
     let text = log(LENGTH);
     for compresses in [true, false, true] {
         let builder = || if compresses { lz4(Node::builder()) } else { Node::builder() };
-        let journals = Entities::new(store.clone()).open_to_guests();
-        let server = builder().listen("mem://?").guests().entities::<Journal>(journals).start().await.unwrap();
+        let journals = Entities::new(store.clone()).open_to_guests().guest_methods(["append", "copy_to", "texts"]);
+        let server = builder().listen("mem://?").entities::<Journal>(journals).start().await.unwrap();
         let client = builder().start().await.unwrap();
         client.connect(server.address()).await.unwrap();
         let journal: ActorRef<Journal> = client.entity("main");
@@ -203,6 +204,7 @@ async fn a_node_without_the_feature_gets_plain_messages_also_before_it_is_known(
     let client = lz4(Node::builder()).start().await.unwrap();
     client.introduce(server.id(), &[address.parse().unwrap()]);
     let local = server.spawn(Archive::default());
+    server.register("local", &local).unwrap();
     let archive: ActorRef<Archive> = client.resolve(local.id()).unwrap();
     let bytes = Bytes::from(log(LENGTH));
     archive.store(bytes.clone()).send().unwrap();

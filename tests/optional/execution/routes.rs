@@ -11,7 +11,7 @@ pub(super) const ROUTES: [Route; 2] = [Route::Member, Route::Entity];
 pub(super) fn builder(route: Route) -> NodeBuilder {
     match route {
         Route::Entity => Node::builder().entities::<Probe>(MemoryStore::new()),
-        _ => Node::builder().join(None::<&str>),
+        _ => Node::builder().trust(|_| true).join(None::<&str>),
     }
 }
 

@@ -9,7 +9,7 @@ use transport_tls::TlsTransport;
 use super::saved::{assert_discreet, save, text_forms};
 
 async fn start_with(name: &str, value: &str) -> Node {
-    let variables = [("SHOP_LISTEN", "tcp://127.0.0.1:0"), (name, value)];
+    let variables = [("SHOP_LISTEN", "tcp://127.0.0.1:0"), ("SHOP_TRUST", "all"), (name, value)];
     Node::builder().from_vars("SHOP", variables).unwrap().start().await.unwrap()
 }
 
@@ -32,6 +32,7 @@ async fn quotes_and_white_space_around_a_setting_are_removed() {
         ("SHOP_TLS_CA", &save(&folder, "ca", ca.pem())),
         ("SHOP_TLS_SPIFFE_IDS", "spiffe://shop.test"),
         ("SHOP_SECRET_FILE", &save(&folder, "secret", [7; 32])),
+        ("SHOP_TRUST", "secret,*.shop.test"),
         ("SHOP_TRUSTED_PROXIES", "127.0.0.1,::1"),
         ("SHOP_CALL_TIMEOUT", "5s"),
         ("SHOP_DRAIN_TIME", "1s"),

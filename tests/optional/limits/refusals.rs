@@ -140,8 +140,16 @@ pub(super) async fn watch(limits: Limits) -> String {
 
 pub(super) async fn gossip(mut limits: Limits) -> String {
     limits.anomalies_max = 0;
-    let first = Node::builder().limits(limits.clone()).listen("mem://?").join(None::<&str>).start().await.unwrap();
-    let second = Node::builder().limits(limits).listen("mem://?").join([first.address()]).start().await.unwrap();
+    let first = Node::builder()
+        .limits(limits.clone())
+        .listen("mem://?")
+        .trust(|_| true)
+        .join(None::<&str>)
+        .start()
+        .await
+        .unwrap();
+    let second =
+        Node::builder().limits(limits).listen("mem://?").trust(|_| true).join([first.address()]).start().await.unwrap();
     let lost = second.connect(first.address()).await.map(|_| second.watch_node(first.id()));
     match lost {
         Ok(lost) => tokio::time::timeout(10 * SECOND, lost).await.map(|lost| lost.to_string()).unwrap_or_default(),
@@ -150,7 +158,9 @@ pub(super) async fn gossip(mut limits: Limits) -> String {
 }
 
 pub(super) async fn spawn_elsewhere(limits: Limits) -> String {
-    let (_, (server, client)) = far_extra(limits).await;
+    let server = Node::builder().listen("mem://?").limits(limits.clone()).trust(|_| true).start().await.unwrap();
+    let client = node(limits).await;
+    client.connect(server.address()).await.unwrap();
     error(client.spawn_on(server.id(), Extra::spawn_create()).await)
 }
 

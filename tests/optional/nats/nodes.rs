@@ -179,7 +179,7 @@ async fn a_cluster_joins_over_a_server() {
     let mut nodes = Vec::new();
     for number in 0..4 {
         let builder = client().name(format!("node{number}")).membership(Gossip::new());
-        let builder = builder.listen(address(&server, &format!("node{number}"))).join([&contact]);
+        let builder = builder.listen(address(&server, &format!("node{number}"))).trust(|_| true).join([&contact]);
         nodes.push(builder.start().await.unwrap());
     }
     for node in &nodes {

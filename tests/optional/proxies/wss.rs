@@ -19,9 +19,9 @@ fn certified(ca: &DevelopmentCa) -> NodeBuilder {
     Node::builder().transport(TlsTransport::new(ca.tls("shop").unwrap())).listen("tls://127.0.0.1:0")
 }
 
-/// Returns a client of both kinds of servers.
+/// Returns a client of both kinds of servers, which trusts all that it can.
 async fn client_of_both(ca: &DevelopmentCa) -> Node {
-    client(ca).transport(TlsTransport::new(ca.tls("client").unwrap())).start().await.unwrap()
+    client(ca).transport(TlsTransport::new(ca.tls("client").unwrap())).trust(|_| true).start().await.unwrap()
 }
 
 struct Witness;
@@ -39,9 +39,10 @@ impl Witness {
     }
 }
 
-/// Returns the name that a server has proven to its client, and whether it may start actors there.
+/// Returns the name that a server has proven to its client, and whether it may start actors there. The server must trust the client.
 async fn standing(server: &Node, client: &Node) -> (Option<String>, bool) {
     let witness = client.spawn(Witness);
+    client.register("witness", &witness).unwrap();
     let remote: ActorRef<Witness> = server.resolve(ActorRef::id(&witness)).unwrap();
     let name = remote.proven_name().await.unwrap();
     match server.spawn_on(client.id(), Witness::spawn_create()).await {
@@ -63,14 +64,14 @@ async fn each_kind_of_server_is_reached_with_the_option_that_the_refusal_names()
         ("built without tls", Node::builder().id(NodeId::from_bits(0x5eed_0123_4567_89ab_cdef))),
         ("with a certificate", certified(&ca)),
     ] {
-        let server = serve(builder).await;
+        let server = serve(builder.trust(|_| true)).await;
         let address = front(&ca, &server).await;
         let strict = Node::builder().transport(wss(&ca)).start().await.unwrap();
         let refusal = strict.connect(&address).await.unwrap_err();
         assert!(matches!(refusal, SystemError::Unauthorized { .. }), "{kind}: {refusal}");
         assert_names(refusal, &["valid for the host", "`WebSocketTransport::allow_tls_proxy`"]);
 
-        let client = client(&ca).start().await.unwrap();
+        let client = client(&ca).trust(|_| true).start().await.unwrap();
         let worker: ActorRef<Worker> = client.lookup(&address, "worker").await.expect(kind);
         assert_eq!(worker.echo(vec![7; 300_000]).await.unwrap(), vec![7; 300_000]);
         assert_eq!(standing(&server, &client).await, (None, false), "{kind}");
@@ -80,7 +81,7 @@ async fn each_kind_of_server_is_reached_with_the_option_that_the_refusal_names()
 #[tokio::test]
 async fn a_guest_calls_and_is_called_back_through_a_proxy() {
     let ca = DevelopmentCa::new().unwrap();
-    let builder = Node::builder().transport(WebSocketTransport::new()).listen("ws://127.0.0.1:0").guests();
+    let builder = Node::builder().transport(WebSocketTransport::new()).listen("ws://127.0.0.1:0");
     let server = builder.start().await.unwrap();
     server.register("worker", &server.spawn(Worker::default())).unwrap();
     let client = client(&ca).start().await.unwrap();
@@ -109,7 +110,7 @@ async fn a_server_without_a_proxy_still_proves_its_name_and_the_option_admits_no
     let ca = DevelopmentCa::new().unwrap();
     let builder = |name| {
         let transport = WebSocketTransport::secure(ca.tls(name).unwrap()).allow_tls_proxy();
-        Node::builder().transport(transport).shared_secret([7; 32])
+        Node::builder().transport(transport).shared_secret([7; 32]).trust(|_| true)
     };
     let server = builder("shop").listen("wss://127.0.0.1:0").start().await.unwrap();
     let client = builder("client").start().await.unwrap();
@@ -123,7 +124,7 @@ async fn a_server_without_a_proxy_still_proves_its_name_and_the_option_admits_no
 #[tokio::test]
 async fn a_shared_secret_passes_a_proxy_only_with_the_option() {
     let ca = DevelopmentCa::new().unwrap();
-    let server = serve(Node::builder().shared_secret([7; 32])).await;
+    let server = serve(Node::builder().shared_secret([7; 32]).trust(|_| true)).await;
     let address = front(&ca, &server).await;
 
     let strict = Node::builder().transport(wss(&ca)).shared_secret([7; 32]).start().await.unwrap();
@@ -133,7 +134,7 @@ async fn a_shared_secret_passes_a_proxy_only_with_the_option() {
     let refusal = other.connect(&address).await.unwrap_err().to_string();
     assert!(refusal.ends_with("has a different shared secret"), "{refusal}");
 
-    let client = client(&ca).shared_secret([7; 32]).start().await.unwrap();
+    let client = client(&ca).shared_secret([7; 32]).trust(|peer| peer.shares_secret()).start().await.unwrap();
     assert_eq!(client.connect(&address).await, Ok(server.id()));
     assert_eq!(standing(&server, &client).await, (None, true));
 }
@@ -176,7 +177,7 @@ async fn services_and_replicas_outlast_a_server_behind_a_proxy() {
 #[tokio::test]
 async fn a_server_behind_a_proxy_never_replaces_a_proven_node() {
     let ca = DevelopmentCa::new().unwrap();
-    let honest = certified(&ca).start().await.unwrap();
+    let honest = certified(&ca).trust(|_| true).start().await.unwrap();
     honest.register("worker", &honest.spawn(Worker { seen: vec![1], ..Worker::default() })).unwrap();
     let impostor = serve(Node::builder().id(honest.id()).name("shop")).await;
     let address = front(&ca, &impostor).await;
@@ -232,8 +233,8 @@ async fn the_references_of_a_server_with_a_certificate_are_equal_on_both_connect
     }
 
     let ca = DevelopmentCa::new().unwrap();
-    let one = certified(&ca).guests().start().await.unwrap();
-    let two = certified(&ca).guests().start().await.unwrap();
+    let one = certified(&ca).start().await.unwrap();
+    let two = certified(&ca).start().await.unwrap();
     let of_one = one.spawn(Peers::default());
     let of_two = two.spawn(Peers::default());
     one.register("peers", &of_one).unwrap();
@@ -246,7 +247,7 @@ async fn the_references_of_a_server_with_a_certificate_are_equal_on_both_connect
 #[tokio::test]
 async fn a_server_with_both_kinds_of_listeners_keeps_the_session_that_came_first() {
     let ca = DevelopmentCa::new().unwrap();
-    let server = serve(certified(&ca)).await;
+    let server = serve(certified(&ca).trust(|_| true)).await;
     let proxied = front(&ca, &server).await;
     let direct = format!("tls://{}", socket_of(&server, "tls"));
     for (first, second, is_proven) in [(&direct, &proxied, true), (&proxied, &direct, false)] {

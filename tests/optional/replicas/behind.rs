@@ -37,7 +37,7 @@ async fn new_servers_get_their_share_within_30_seconds_for_few_dials() {
         let fleet = Fleet::of(0).await;
         let start = async |place: usize| {
             let builder = fleet.switch.builder().listen(ADDRESSES[place]);
-            fleet.start_with(place, if are_guests { builder.guests() } else { builder }).await;
+            fleet.start_with(place, if are_guests { builder } else { builder.trust(|_| true) }).await;
             fleet.switch.wiring().pods.push(ADDRESSES[place]);
         };
         join_all([0, 1].map(start)).await;

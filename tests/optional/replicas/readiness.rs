@@ -87,7 +87,7 @@ async fn clients_leave_a_server_that_is_not_ready_and_come_back_within_a_second(
         let fleet = Fleet::of(0).await;
         for (place, address) in ADDRESSES[..2].iter().enumerate() {
             let builder = fleet.switch.builder().listen(*address);
-            fleet.start_with(place, if are_guests { builder.guests() } else { builder }).await;
+            fleet.start_with(place, if are_guests { builder } else { builder.trust(|_| true) }).await;
         }
         let client = fleet.switch.client().await;
         let early: ActorRef<Clerk> = client.replicas(&ADDRESSES[..2], "clerk").unwrap();
@@ -128,10 +128,11 @@ async fn a_server_that_is_one_of_its_own_replicas_leaves_itself() {
 #[tokio::test(start_paused = true)]
 async fn a_server_that_has_not_joined_its_cluster_gets_calls_only_afterwards() {
     let fleet = Fleet::of(1).await;
-    fleet.start_with(1, fleet.switch.builder().listen(ADDRESSES[1]).join([ADDRESSES[2]])).await;
+    fleet.start_with(1, fleet.switch.builder().listen(ADDRESSES[1]).trust(|_| true).join([ADDRESSES[2]])).await;
     let clerk: ActorRef<Clerk> = fleet.switch.client().await.replicas(&ADDRESSES[..2], "clerk").unwrap();
     assert_eq!(used(&fleet, &clerk).await, [true, false, false, false]);
-    let _contact = fleet.switch.builder().listen(ADDRESSES[2]).join([ADDRESSES[2]]).start().await.unwrap();
+    let _contact =
+        fleet.switch.builder().listen(ADDRESSES[2]).trust(|_| true).join([ADDRESSES[2]]).start().await.unwrap();
     while !fleet.server(1).is_ready() {
         sleep(10 * MS).await;
     }

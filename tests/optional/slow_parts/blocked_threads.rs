@@ -7,7 +7,7 @@ use super::{
 
 #[tokio::test]
 async fn a_member_of_a_cluster_loses_only_one_of_its_own_threads_to_methods_that_block() {
-    let scene = Scene::new(|builder| builder.join(None::<&str>)).await;
+    let scene = Scene::new(|builder| builder.trust(|_| true).join(None::<&str>)).await;
     let second = place(&scene.server, &scene.client);
     prove_short(&second.shared.latch, || second.local.work(false)).await;
     for part in [&scene.slow, &second] {

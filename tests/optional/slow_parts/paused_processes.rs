@@ -31,7 +31,7 @@ async fn the_other_process() {
     limits.message_stall_max = SILENCE;
     limits.stream_idle_max = SILENCE;
     let contacts = Some(&contact).filter(|contact| !contact.is_empty());
-    let node = Node::builder().listen(TCP).limits(limits).join(contacts).start().await.unwrap();
+    let node = Node::builder().trust(|_| true).listen(TCP).limits(limits).join(contacts).start().await.unwrap();
     node.register("room", &node.spawn(Part::default())).unwrap();
     let mut stdin = tokio::io::stdin();
     // The test closes the pipe when the processes run again, or when it has ended.

@@ -82,7 +82,7 @@ async fn entities_are_saved_and_the_cluster_is_left_although_one_entity_hangs() 
     let mut limits = impatient();
     limits.hook_time_max = Duration::from_secs(1);
     let store = MemoryStore::new();
-    let builder = || Node::builder().listen(TCP).limits(limits.clone());
+    let builder = || Node::builder().trust(|_| true).listen(TCP).limits(limits.clone());
     let host = builder().entities::<Tally>(store.clone()).join(None::<&str>).start().await.unwrap();
     let member = builder().join([host.address()]).start().await.unwrap();
     member.cluster().wait_until(|view| view.alive() == 2, LONG).await.unwrap();

@@ -46,6 +46,7 @@ async fn on_one_machine_unix_comes_before_tcp() {
         .await
         .unwrap();
     let echo = server.spawn(Echo);
+    server.register("echo", &echo).unwrap();
     let both = server.addresses();
     let tcp = &server.addresses()[..1];
     assert_eq!(tcp[0].scheme(), "tcp");
@@ -64,6 +65,7 @@ async fn a_unix_address_of_another_machine_does_not_stand_in_the_way() {
     let _here = builder().listen(&path).start().await.unwrap();
     let server = builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
     let echo = server.spawn(Echo);
+    server.register("echo", &echo).unwrap();
     let client = builder().start().await.unwrap();
     let addresses = [path, server.address().clone()];
     assert_eq!(call(&client, &server, &addresses, &echo).await, 7);

@@ -38,7 +38,7 @@ impl Tally {
 }
 
 pub async fn member(store: Store, contacts: &[&str]) -> Node {
-    let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
+    let builder = crate::trusting().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
     builder.entities::<rooms::Room>(store.clone()).entities::<Tally>(store).start().await.unwrap()
 }
 
@@ -56,7 +56,7 @@ struct Caller {
 
 impl Load {
     pub async fn start(name: &str, contacts: &[&str]) -> Self {
-        let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
+        let builder = crate::trusting().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
         let node = builder.call_timeout(PATIENCE).start().await.unwrap();
         node.cluster().wait_until(|view| view.alive() > contacts.len(), PATIENCE).await.unwrap();
         let ends = Arc::new(AtomicBool::new(false));

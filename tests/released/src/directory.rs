@@ -65,10 +65,10 @@ async fn log_in(mut call: Intercepted) -> Result<Ended, Rejection> {
 /// Returns a server and its client. Tests share their process, so each pair has its own `mem://`.
 async fn start(store: Store) -> [Node; 2] {
     let memory = MemoryTransport::new();
-    let builder = || Node::builder().transport(memory.clone()).call_timeout(PATIENCE);
-    let server = builder().listen(SERVER).intercept(log_in).entities::<Directory>(store).start().await.unwrap();
+    let builder = crate::trusting().transport(memory.clone()).call_timeout(PATIENCE);
+    let server = builder.listen(SERVER).intercept(log_in).entities::<Directory>(store).start().await.unwrap();
     server.register("peer", &server.spawn(Peer::create("server".into()))).unwrap();
-    let client = builder().start().await.unwrap();
+    let client = Node::builder().transport(memory).call_timeout(PATIENCE).start().await.unwrap();
     client.connect(SERVER).await.unwrap();
     [server, client]
 }

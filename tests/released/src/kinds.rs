@@ -156,7 +156,7 @@ impl Journal for Diary {
 }
 
 fn builder() -> NodeBuilder {
-    Node::builder().call_timeout(PATIENCE)
+    crate::trusting().call_timeout(PATIENCE)
 }
 
 fn with_numbers_first(builder: NodeBuilder, store: &Store) -> NodeBuilder {

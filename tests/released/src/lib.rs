@@ -27,5 +27,31 @@ pub mod workshop;
 
 use std::time::Duration;
 
+use distributed_actor::{Node, NodeBuilder, entities::Entities};
+
 /// Longer than any step takes on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Returns a builder for a node that trusts all peers. The last release has no such setting, and does that by default.
+fn trusting() -> NodeBuilder {
+    #[allow(dead_code, reason = "today's `NodeBuilder` has a method of this name, which takes precedence")]
+    trait WithoutTrust: Sized {
+        fn trust(self, _: fn(&()) -> bool) -> Self {
+            self
+        }
+    }
+    impl WithoutTrust for NodeBuilder {}
+    Node::builder().trust(|_| true)
+}
+
+/// Lets guests call these methods. The last release has no such list, and opens all methods.
+fn open_to_guests<A>(entities: Entities<A>, methods: &[&str]) -> Entities<A> {
+    #[allow(dead_code, reason = "today's `Entities` has a method of this name, which takes precedence")]
+    trait WithoutList: Sized {
+        fn guest_methods<'a>(self, _: impl IntoIterator<Item = &'a str>) -> Self {
+            self
+        }
+    }
+    impl<A> WithoutList for Entities<A> {}
+    entities.open_to_guests().guest_methods(methods.iter().copied())
+}

@@ -1,4 +1,4 @@
-//! A client's `log_out`, and the user of a connection in `ctx.present()`.
+//! A client that shuts down, and the user of a connection in `ctx.present()`.
 
 use std::{sync::Arc, time::Duration};
 
@@ -54,9 +54,9 @@ impl Ticket {}
 /// Returns the server and its URL. A client appends the name of its user to that.
 pub async fn serve() -> (Node, String) {
     let mut limits = Limits::default();
-    // If the server took a logout for a lost connection, it would keep the tickets longer than the visitor waits.
+    // If the server took a shutdown for a lost connection, it would keep the tickets longer than the visitor waits.
     limits.reconnect_time_max = 2 * PATIENCE;
-    let lobbies = Entities::new(MemoryStore::new()).open_to_guests();
+    let lobbies = crate::open_to_guests(Entities::new(MemoryStore::new()), &["present"]);
     let node = Node::builder().limits(limits).entities::<Lobby>(lobbies).start().await.unwrap();
     node.register("usher", &node.spawn(Usher::default())).unwrap();
 
@@ -78,7 +78,7 @@ pub async fn visit(url: &str) {
     let both_are_present = async { while seen_by_bert.next().await.unwrap().unwrap() != ["anna", "bert"] {} };
     timeout(PATIENCE, both_are_present).await.unwrap();
 
-    anna.log_out(format!("{url}anna")).await;
+    anna.shutdown().await;
     let anna_is_forgotten = async {
         while seen_by_bert.next().await.unwrap().unwrap() != ["bert"] {}
         while usher_of_bert.tickets().await.unwrap() > 0 {
@@ -86,7 +86,6 @@ pub async fn visit(url: &str) {
         }
     };
     timeout(PATIENCE, anna_is_forgotten).await.unwrap();
-    assert_eq!(usher_of_anna.tickets().await, Ok(0));
 }
 
 /// Returns a guest that is connected.

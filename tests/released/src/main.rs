@@ -18,6 +18,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
         ["visit", address, security] => wire::visit(address, security).await,
+        ["serve-by-default"] => {
+            let node = wire::serve_by_default().await;
+            serve_until_input_ends(&node, node.address().as_str()).await?;
+        }
+        ["visit-by-default", address] => wire::visit_by_default(address).await,
         ["visit-as-guest", address] => wire::visit_as_guest(address).await,
         ["member", store, ref contacts @ ..] => {
             let node = cluster::member(store::open(store).await, contacts).await;
@@ -88,7 +93,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
             let (node, addresses) = guests::serve().await;
             serve_until_input_ends(&node, &addresses).await?;
         }
-        ["visit-guests", listener, lines, site] => guests::visitor::visit(listener, lines, site).await,
+        ["visit-guests", is_server_old, listener, lines, site] => {
+            guests::visitor::visit(is_server_old.parse()?, listener, lines, site).await;
+        }
         ["serve-numbers", address, file] => {
             let node = handover::serve(address, file).await;
             serve_until_input_ends(&node, node.address().as_str()).await?;

@@ -29,7 +29,7 @@ pub async fn table() -> String {
     let mut nodes = Vec::<Node>::new();
     for number in 1..=4_u128 {
         let id = NodeId::from_bits(number * 0x0123_4567_89ab_cdef_0fed_cba9_8765_4321);
-        let builder = Node::builder().id(id).name(format!("member{number}")).listen("tcp://127.0.0.1:0");
+        let builder = crate::trusting().id(id).name(format!("member{number}")).listen("tcp://127.0.0.1:0");
         let builder = builder.join(nodes.first().map(Node::address)).entities::<Located>(store.clone());
         nodes.push(builder.start().await.unwrap());
     }

@@ -140,7 +140,7 @@ fn ballast(number: usize) -> Bytes {
 }
 
 fn builder() -> NodeBuilder {
-    Node::builder().listen("tcp://127.0.0.1:0").call_timeout(PATIENCE)
+    crate::trusting().listen("tcp://127.0.0.1:0").call_timeout(PATIENCE)
 }
 
 fn accounts(store: &Store) -> Entities<Account> {

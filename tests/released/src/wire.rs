@@ -98,7 +98,7 @@ impl Named for Peer {
 
 /// `security` is `plain`, `secret`, or the folder of a certificate authority.
 fn builder(name: &str, security: &str) -> NodeBuilder {
-    let builder = Node::builder().call_timeout(PATIENCE);
+    let builder = crate::trusting().call_timeout(PATIENCE);
     match security {
         "plain" => builder,
         "secret" => builder.shared_secret([7; 32]),
@@ -123,6 +123,25 @@ pub async fn open(builder: NodeBuilder) -> Node {
     node
 }
 
+/// Serves without any setting.
+pub async fn serve_by_default() -> Node {
+    open(Node::builder().listen("tcp://127.0.0.1:0")).await
+}
+
+/// Does all that needs no trust, without any setting for it.
+pub async fn visit_by_default(address: &str) {
+    let node = Node::builder().call_timeout(PATIENCE).start().await.unwrap();
+    let peer: ActorRef<Peer> = node.lookup(address, "peer").await.unwrap();
+    calls(&peer).await;
+    streams(&peer).await;
+    callback(&node, &peer).await;
+    assert!(node.lookup::<Peer>(address, "missing").await.is_err());
+    let ended = peer.terminated();
+    peer.fail().await.unwrap();
+    assert!(!matches!(ended.await, Terminated::NodeLost(_)));
+    node.shutdown().await;
+}
+
 /// Does what a guest may do, is dismissed when it has written a line, and does it again.
 pub async fn visit_as_guest(address: &str) {
     let node = builder("visitor", "plain").start().await.unwrap();
@@ -145,7 +164,8 @@ pub async fn visit(address: &str, security: &str) {
     let peer: ActorRef<Peer> = node.lookup(address, "peer").await.unwrap();
     calls(&peer).await;
     streams(&peer).await;
-    references(&node, &peer).await;
+    callback(&node, &peer).await;
+    remote_spawn(&node, &peer).await;
     links(&node, &peer).await;
     assert!(node.lookup::<Peer>(address, "missing").await.is_err());
     assert_eq!(peer.stop().await, Terminated::Stopped);
@@ -188,12 +208,14 @@ async fn streams(peer: &ActorRef<Peer>) {
     assert_eq!(back.next().await, None);
 }
 
-async fn references(node: &Node, peer: &ActorRef<Peer>) {
+async fn callback(node: &Node, peer: &ActorRef<Peer>) {
     let own: ActorRef<dyn Named> = node.spawn(Peer::create("visitor".into())).into();
     let (name, back) = peer.ask_name(own.clone()).await.unwrap();
     assert_eq!((name.as_str(), &back), ("visitor", &own));
     assert!(back.is_local());
+}
 
+async fn remote_spawn(node: &Node, peer: &ActorRef<Peer>) {
     let started = node.spawn_on(peer.id().node(), Peer::spawn_create("started".into())).await.unwrap();
     assert_eq!(peer.ask_name(started.into()).await.unwrap().0, "started");
 }

@@ -80,7 +80,7 @@ impl Meter {
 
 /// Serves two children that refer to each other.
 pub async fn serve() -> (Node, Tree<Node>) {
-    let builder = Node::builder().listen("tcp://127.0.0.1:0").call_timeout(PATIENCE);
+    let builder = crate::trusting().listen("tcp://127.0.0.1:0").call_timeout(PATIENCE);
     let node = builder.entities::<Meter>(MemoryStore::new()).start().await.unwrap();
     let pair = Supervisor::builder(Strategy::OneForOne).child(worker("left", "right")).child(worker("right", "left"));
     let tree = pair.intensity(10, PATIENCE).start(&node).await.unwrap();

@@ -22,7 +22,8 @@ const ORDERS: u64 = 100;
 /// Prints the address, and then a line after each [`ORDERS`] orders: by how many shops of each version they were served.
 #[tokio::main]
 pub(super) async fn run() -> Result<(), Box<dyn Error>> {
-    let node = Node::builder().cluster_name("shops").listen("tcp://127.0.0.1:0").join(std::env::args().nth(1));
+    let node =
+        Node::builder().trust(|_| true).cluster_name("shops").listen("tcp://127.0.0.1:0").join(std::env::args().nth(1));
     let node = node.start().await?;
     let registry = Registry::of(&node)?;
     let shop = node.spawn(Shop::default());

@@ -39,7 +39,9 @@ async fn the_same_actor_runs_on_nodes() {
     let memory = MemoryTransport::new();
     let mut nodes: Vec<Node> = Vec::new();
     for name in ["a", "b", "c"] {
-        let node = Node::builder().transport(memory.clone()).listen(format!("mem://{name}")).start().await.unwrap();
+        // The electors resolve and pass on each other's ids.
+        let builder = Node::builder().trust(|_| true);
+        let node = builder.transport(memory.clone()).listen(format!("mem://{name}")).start().await.unwrap();
         for other in &nodes {
             node.connect(other.address()).await.unwrap();
         }

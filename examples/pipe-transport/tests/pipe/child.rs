@@ -33,7 +33,13 @@ impl Worker {
 }
 
 async fn office(name: &str) -> (Node, ActorRef<Office>, ActorRef<Worker>) {
-    let node = Node::builder().transport(PipeTransport).listen(format!("pipe://{name}")).start().await.unwrap();
+    let node = Node::builder()
+        .trust(|_| true)
+        .transport(PipeTransport)
+        .listen(format!("pipe://{name}"))
+        .start()
+        .await
+        .unwrap();
     let (workers, mut joined) = mpsc::unbounded_channel();
     let office = node.spawn(Office { workers });
     let mut program = Command::new(env!("CARGO_BIN_EXE_pipe-transport"));

@@ -32,7 +32,7 @@ pub(crate) async fn run(plan: Plan) -> Result<(), String> {
 
 async fn run_with<A: Member>(books: &Arc<Books>) {
     let plan = books.plan;
-    let node = Node::builder().listen("mem://?").provide(books.clone()).start().await.unwrap();
+    let node = Node::builder().trust(|_| true).listen("mem://?").provide(books.clone()).start().await.unwrap();
     let (root, owner) = spawn::<A>(&node, plan).await;
     until(books, |pages| pages.families >= plan.roots()).await;
     let check_peer = start_peer(books, &node, &root).await;
@@ -106,7 +106,7 @@ async fn start_peer<'a, A: Member>(books: &'a Books, node: &Node, root: &ActorRe
     if plan.peer == Peer::Absent {
         return async {}.boxed_local();
     }
-    let peer = Node::builder().start().await.unwrap();
+    let peer = Node::builder().trust(|_| true).start().await.unwrap();
     peer.connect(node.address()).await.unwrap();
     let remote: ActorRef<A> = peer.resolve(root.id()).unwrap();
     let linked = peer.spawn(Linked);

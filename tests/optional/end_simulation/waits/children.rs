@@ -28,7 +28,7 @@ struct Family {
 
 impl Family {
     async fn found(random: &mut Random) -> (Self, ActorRef<Puppet>) {
-        let node = Node::builder().listen("mem://?").start().await.unwrap();
+        let node = Node::builder().trust(|_| true).listen("mem://?").start().await.unwrap();
         let child = match random.below(3) {
             0 => Child::pool("parent", 1, Puppet::default),
             _ => Child::new("parent", Puppet::default),
@@ -55,7 +55,7 @@ impl Family {
 
     /// Returns another node, and one of its actors.
     async fn remote(&self) -> (Node, ActorRef<Puppet>) {
-        let other = Node::builder().listen("mem://?").start().await.unwrap();
+        let other = Node::builder().trust(|_| true).listen("mem://?").start().await.unwrap();
         let actor = other.spawn(Puppet::default());
         other.register("puppet", &actor).unwrap();
         let remote = self.node.lookup(other.address(), "puppet").await.unwrap();

@@ -60,7 +60,7 @@ async fn the_authorization_hook_runs_before_arguments_are_decoded() {
 #[tokio::test]
 async fn looking_up_stopping_and_watching_are_asked_for_like_calls() {
     let ca = authority();
-    let server = serve(builder(ca.tls("server").unwrap()).authorize(|_, method| {
+    let server = serve(builder(ca.tls("server").unwrap()).trust(|_| true).authorize(|_, method| {
         !matches!(method.name(), "distributed_actor::Node::stop" | "distributed_actor::Node::watch")
     }))
     .await;
@@ -119,9 +119,9 @@ impl Burglar {
 }
 
 #[tokio::test]
-async fn without_a_hook_strangers_may_call_and_watch_but_not_stop_link_or_start_actors() {
+async fn strangers_may_call_and_watch_but_not_stop_link_or_start_actors_whatever_the_hook_trusts() {
     let ca = authority();
-    let server = serve(builder(ca.tls("server").unwrap().allow_anonymous().unwrap())).await;
+    let server = serve(builder(ca.tls("server").unwrap().allow_anonymous().unwrap()).trust(|_| true)).await;
     let stranger: Node = builder(Tls::client(ca.trust().unwrap()).unwrap()).start().await.unwrap();
     let vault: ActorRef<Vault> = stranger.lookup(server.address(), "vault").await.unwrap();
     assert_eq!(vault.look().await.unwrap(), 7);
@@ -147,8 +147,8 @@ async fn without_a_hook_strangers_may_call_and_watch_but_not_stop_link_or_start_
 #[tokio::test]
 async fn the_ready_made_hook_gives_clients_only_calls_and_operations_to_named_peers() {
     let ca = authority();
-    let hook = actor_transport::operations_only_for(["*.orders.internal", "admin"]);
-    let server = serve(builder(ca.tls("server").unwrap()).authorize(hook)).await;
+    let hook = actor_transport::named(["*.orders.internal", "admin"]);
+    let server = serve(builder(ca.tls("server").unwrap()).trust(hook)).await;
     let named = [("admin", true), ("a.orders.internal", true), ("a.b.orders.internal", false), ("guest", false)];
     for (name, is_named) in named {
         let peer = builder(ca.tls(name).unwrap()).start().await.unwrap();

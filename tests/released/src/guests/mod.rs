@@ -132,7 +132,7 @@ fn with_secret() -> NodeBuilder {
 /// Returns the server, and the addresses of its listener, of its lines and of its pages, with spaces between them.
 pub async fn serve() -> (Node, String) {
     let store = MemoryStore::new();
-    let seats = Entities::new(store.clone()).open_to_guests();
+    let seats = crate::open_to_guests(Entities::new(store.clone()), &["book", "keep", "call_back"]);
     let builder = with_secret().listen("tcp://127.0.0.1:0").guests();
     let node = builder.entities::<Seat>(seats).entities::<Safe>(store).start().await.unwrap();
     let hidden = node.spawn(Peer::create("hidden".into()));

@@ -51,7 +51,7 @@ pub async fn read(store: Store) {
 impl Scene {
     async fn begin(store: Store) -> Self {
         let builder = || Node::builder().call_timeout(PATIENCE);
-        let seats = Entities::new(store).open_to_guests();
+        let seats = crate::open_to_guests(Entities::new(store), &["book", "keep", "call_back"]);
         let server = builder().entities::<Seat>(seats).start().await.unwrap();
         let guest = builder().id(NodeId::from_bits(7)).start().await.unwrap();
         let callback = guest.spawn(Peer::create("guest".into()));

@@ -176,7 +176,7 @@ impl<T: Clone + Send + 'static> Slot<T> {
 
 /// Serves one of the replicas. Its stall is also registered under `name`, which the other server lacks.
 pub async fn serve(name: &str) -> Node {
-    let node = Node::builder().listen("tcp://127.0.0.1:0").call_timeout(PATIENCE).start().await.unwrap();
+    let node = crate::trusting().listen("tcp://127.0.0.1:0").call_timeout(PATIENCE).start().await.unwrap();
     let stall = node.spawn(Stall { name: name.into(), is_greeted: false });
     node.register("stall", &stall).unwrap();
     node.register(name, &stall).unwrap();

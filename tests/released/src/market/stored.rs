@@ -130,7 +130,7 @@ version!(changed, { note });
 
 /// Tests share their process, so each has its own `memory`. A credential is the name of its user.
 fn builder(memory: &MemoryTransport) -> NodeBuilder {
-    let builder = Node::builder().transport(memory.clone()).listen(SERVERS[1]).call_timeout(PATIENCE);
+    let builder = crate::trusting().transport(memory.clone()).listen(SERVERS[1]).call_timeout(PATIENCE);
     builder.admit(|call| match call.credential() {
         Some(user) => Ok::<_, String>(call.user(user)),
         None => Ok(call),

@@ -12,7 +12,7 @@ use super::{Action, Room, stored::collect};
 use crate::{PATIENCE, values::Varied};
 
 pub async fn host() -> Node {
-    Node::builder().listen("tcp://127.0.0.1:0").entities::<Room>(MemoryStore::new()).start().await.unwrap()
+    crate::trusting().listen("tcp://127.0.0.1:0").entities::<Room>(MemoryStore::new()).start().await.unwrap()
 }
 
 /// Uses each kind of message for entities, but for posts, which `load` sends.
@@ -52,7 +52,9 @@ pub async fn visit(address: &str) {
 pub async fn gateway(address: &str) -> (Node, SocketAddr) {
     let node = Node::builder().start().await.unwrap();
     node.connect(address).await.unwrap();
-    let gateway = Gateway::new(&node).expose_entities::<Room>("rooms").admit(async |request: &mut Admission| {
+    let methods = ["say", "act", "delivered", "named", "count", "follow", "speakers", "content"];
+    let gateway = Gateway::new(&node).expose_entities::<Room>("rooms").expose_methods("rooms", methods);
+    let gateway = gateway.admit(async |request: &mut Admission| {
         let user = request.token().ok_or(Denied::Unauthenticated)?.to_owned();
         if request.key() == "private" {
             return Err(Denied::Forbidden);

@@ -152,7 +152,7 @@ fn open_desk(node: &Node, registered_as: &str, name: &str) {
 
 /// Returns a node that refuses the credential `expired`, and shows each other one to the method.
 fn guarded() -> NodeBuilder {
-    Node::builder().call_timeout(PATIENCE).admit(|call| match call.credential() {
+    crate::trusting().call_timeout(PATIENCE).admit(|call| match call.credential() {
         Some("expired") => Err("log in again"),
         credential => {
             let tenant = call.metadata("tenant").map(Into::into);

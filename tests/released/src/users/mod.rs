@@ -73,7 +73,7 @@ async fn client() -> Node {
 
 /// Returns the server, and the addresses of its lines and of its pages, with a space between them.
 pub async fn serve() -> (Node, String) {
-    let wallets = Entities::new(MemoryStore::new()).open_to_guests();
+    let wallets = crate::open_to_guests(Entities::new(MemoryStore::new()), &["pay", "lease"]);
     let node = Node::builder().call_timeout(PATIENCE).entities::<Wallet>(wallets).start().await.unwrap();
     node.register("porter", &node.spawn(Porter)).unwrap();
 

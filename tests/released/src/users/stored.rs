@@ -56,7 +56,7 @@ pub async fn read(store: Store) {
 
 impl Scene {
     async fn begin(store: Store, wallet: &'static str, keys_max: usize) -> Self {
-        let wallets = Entities::new(store).open_to_guests().keys_max(keys_max);
+        let wallets = crate::open_to_guests(Entities::new(store), &["pay", "lease"]).keys_max(keys_max);
         let server = Node::builder().call_timeout(PATIENCE).entities::<Wallet>(wallets).start().await.unwrap();
         Self { server, wallet, keys_max }
     }

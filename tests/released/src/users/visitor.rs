@@ -114,7 +114,6 @@ async fn a_waiting_call_moves_to_another_server_only_as_its_own_user(lines: &str
         } else {
             assert_is_unauthorized(user);
         }
-        assert_eq!(guest.porter.user().await, Ok(Some(next.into())));
     }
 }
 

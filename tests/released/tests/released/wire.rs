@@ -1,6 +1,6 @@
 //! A node of the last release and one of today call each other. The memory transport does not leave its process.
 
-use distributed_actor::{Node, security::DevelopmentCa, snapshot::SnapshotRequest};
+use distributed_actor::{security::DevelopmentCa, snapshot::SnapshotRequest};
 
 use crate::{program::Build, servers::Server};
 
@@ -11,6 +11,12 @@ async fn meet(address: impl Fn(usize) -> String, security: &str) {
         visitor.start(&["visit", &server.read_line().await, security]).finish().await;
         server.finish().await;
     }
+}
+
+async fn meet_by_default([server, client]: [Build; 2]) {
+    let mut server = server.start(&["serve-by-default"]);
+    client.start(&["visit-by-default", &server.read_line().await]).finish().await;
+    server.finish().await;
 }
 
 async fn meet_with_certificates(address: &str) {
@@ -26,6 +32,15 @@ async fn two_nodes_of_today_call_each_other() {
     released::wire::visit(server.address().as_str(), "plain").await;
     let host = released::rooms::remote::host().await;
     released::rooms::remote::visit(host.address().as_str()).await;
+    meet_by_default([Build::Today; 2]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn an_old_node_is_the_client_and_the_server_of_a_node_that_trusts_no_peer() {
+    for builds in Build::PAIRS {
+        meet_by_default(builds).await;
+    }
 }
 
 #[tokio::test]
@@ -38,7 +53,7 @@ async fn old_and_new_call_each_other_over_tcp() {
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn old_nodes_are_guests_and_come_back_as_new_ones() {
-    let server = released::wire::open(Node::builder().listen("tcp://127.0.0.1:0").guests()).await;
+    let server = released::wire::serve_by_default().await;
     for build in [Build::Released, Build::Today] {
         let mut guest = build.start(&["visit-as-guest", server.address().as_str()]);
         for _ in 0..2 {
