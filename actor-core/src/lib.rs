@@ -196,7 +196,7 @@ pub mod __macro {
         cell::Downcast,
         cell::implementation::{
             AnyImplementation, EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation,
-            implements_protocols,
+            has_generic_protocols, implements_protocols, remote_methods_of,
         },
         durable::{
             query::{Following, NotFollowing},

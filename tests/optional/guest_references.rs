@@ -71,7 +71,7 @@ impl Shop {
 
 async fn start_shop(network: &Network) -> Node {
     let store = MemoryStore::new();
-    let open = Entities::new(store.clone()).open_to_guests();
+    let open = Entities::new(store.clone()).open_to_guests().guest_methods(["set", "visit", "pay", "fill"]);
     network.node_with(|node| node.guests().entities::<Shop>(open).entities::<Account>(store)).await
 }
 
@@ -188,7 +188,7 @@ async fn an_entity_on_another_member_is_refused_at_once_until_the_guest_connects
     let store = MemoryStore::new();
     let mut members = Vec::new();
     for number in 0..2 {
-        let open = Entities::new(store.clone()).open_to_guests();
+        let open = Entities::new(store.clone()).open_to_guests().guest_methods(["set", "visit", "pay", "fill"]);
         let build = |node: distributed_actor::NodeBuilder| {
             node.guests().listen(format!("sim://member{number}")).join(["sim://member0"]).entities::<Shop>(open)
         };

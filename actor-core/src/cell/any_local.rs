@@ -49,6 +49,13 @@ impl<S: ActorSystem> AnyLocal<S> {
         Some(Local(self.0.clone(), self.0.view::<A>()?))
     }
 
+    /// Returns the id of the actor's type.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn actor_type_id(&self) -> std::any::TypeId {
+        (self.0.actor_type.id)()
+    }
+
     /// Returns the name of the actor's type, for messages.
     #[must_use]
     pub fn type_name(&self) -> &'static str {

@@ -91,6 +91,20 @@ pub fn implements_protocols<A: DistributedActor>() -> bool {
     !Implementation::<A>::all().is_empty()
 }
 
+/// Returns the methods of `A` that other nodes can call, with those of the protocols that it is known to implement.
+#[must_use]
+pub fn remote_methods_of<A: DistributedActor>() -> Vec<&'static MethodInfo> {
+    let own = A::METHODS.iter().map(|entry| &entry.any);
+    let all = own.chain(protocol_entries(Implementation::<A>::all()));
+    all.filter(|entry| !entry.info.is_local()).map(AnyEntry::called).collect()
+}
+
+/// Returns `true` if `A` may implement protocols that are not known before a reference is converted to them.
+#[must_use]
+pub fn has_generic_protocols<A: DistributedActor>() -> bool {
+    A::__FIND_PROTOCOLS.is_some() || registered(TypeId::of::<A>()).is_some_and(|registered| registered.is_open)
+}
+
 type AnyStatic = &'static (dyn Any + Send + Sync);
 
 /// The registered implementations by one type of actor.

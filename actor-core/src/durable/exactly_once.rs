@@ -122,7 +122,8 @@ impl<M: Method<A>, A: ?Sized + Callable> ExactlyOnce<'_, M, A> {
     /// fails with [`SystemError::BadReply`]. A method with `&self` changes nothing, so its key is not kept.
     ///
     /// The call fails with [`SystemError::BadArguments`] if the key is empty, if the actor is not an entity, or if the
-    /// key was used for another method or with other arguments. The order of a map or a `HashSet` does not count there.
+    /// key was used by another [user](crate::Context::user), for another method or with other arguments. The order of a
+    /// map or a `HashSet` does not count there.
     /// It fails with [`SystemError::Overloaded`] if the entity has a million keys of its user: see `Entities::keys_max`.
     ///
     /// An entity has room for 32 MiB of results, or 256 KiB in a store without entries. Beyond that, it removes the
@@ -272,7 +273,6 @@ async fn repeat_untyped<S: ActorSystem>(
         }
     };
     let mut deadline = header.end();
-    let login_stamp = system.internals().map(|node| node.login_stamp());
     let given = by.map(|by| given_id(by, callee, info, repeated)).transpose()?;
     #[cfg_attr(not(feature = "keys"), expect(unused_mut))]
     let mut pending = UnansweredCall::new(system, id, given);
@@ -297,10 +297,7 @@ async fn repeat_untyped<S: ActorSystem>(
             let call = repeated.call();
             let encoder = record_with(system, id, info, &mut |encoder| call.record(encoder))?;
             let mut attempt = header.clone();
-            attempt.with_rare(|rare| {
-                rare.once = Some(pending.id());
-                rare.login_stamp = login_stamp;
-            });
+            attempt.with_rare(|rare| rare.once = Some(pending.id()));
             callee.add_options(&mut attempt);
             let mut reply = limit_call(system, header.timeout, call.send(system, id, encoder, attempt, Waker::noop()));
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await

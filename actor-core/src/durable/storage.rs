@@ -67,9 +67,11 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
         None
     }
 
-    /// Called when a call of this user gets a stored result, and does not run.
+    /// Returns `true` if a call of another user has run with this call's idempotency key. The call is then refused.
     #[doc(hidden)]
-    fn note_repeat(&self, user: &str, call: OnceId, method: &str) {}
+    fn is_key_of_other(&self, user: &str, call: OnceId) -> bool {
+        false
+    }
 
     /// Returns `false` if no further result of this user can be kept. The call is then refused.
     #[doc(hidden)]

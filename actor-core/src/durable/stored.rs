@@ -416,9 +416,14 @@ impl<A: DistributedActor> Saving<A> {
             && let Some(result) = stored.storage.result_of(once.id())
         {
             let method = self.job.as_ref().and_then(|job| job.head.method).map_or("", MethodInfo::name);
-            let schema_of = |results| stored.storage.signature_of(results)?.schema().ok();
-            stored.storage.note_repeat(&self.user, once.id(), method);
-            once.repeat(result, method, &DecodeContext::new(self.cell.system.clone()), &schema_of);
+            if stored.storage.is_key_of_other(&self.user, once.id()) {
+                let why = "another user's call has run with this idempotency key; if users choose their keys, put \
+                     `ctx.user()` into the key";
+                once.record_failure(SystemError::BadArguments { method: method.into(), why: why.into() });
+            } else {
+                let schema_of = |results| stored.storage.signature_of(results)?.schema().ok();
+                once.repeat(result, method, &DecodeContext::new(self.cell.system.clone()), &schema_of);
+            }
             // The earlier attempt may not be saved yet, so this reply waits for the store, too.
             stored.storage.save(None, HeldReply::new(self.answer.clone(), &stored.presence));
             return None;

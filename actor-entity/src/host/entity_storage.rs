@@ -378,12 +378,9 @@ impl<S: ActorSystem> Entity<S> {
         self.activation()?.with_ledger(|open| open.ledger.signatures.of_results(results).cloned())?
     }
 
-    /// Warns if a user gets the stored result of another one.
-    pub(crate) fn note_repeat(&self, user: &str, call: OnceId, method: &str) {
-        let Some(activation) = self.activation() else { return };
-        if activation.with_ledger(|open| open.ledger.results.is_of_other(User::named(user), call)) == Some(true) {
-            self.host.committer().meter.warn_of_shared_key(method);
-        }
+    pub(crate) fn is_key_of_other(&self, user: &str, call: OnceId) -> bool {
+        let Some(activation) = self.activation() else { return false };
+        activation.with_ledger(|open| open.ledger.results.is_key_of_other(User::named(user), call)) == Some(true)
     }
 
     pub(crate) fn has_room_for(&self, user: &str, call: OnceId) -> bool {

@@ -188,8 +188,8 @@ impl<A: DistributedActor> Storage<A> for Entity<A::System> {
         self.signature_of(results)
     }
 
-    fn note_repeat(&self, user: &str, call: OnceId, method: &str) {
-        self.note_repeat(user, call, method);
+    fn is_key_of_other(&self, user: &str, call: OnceId) -> bool {
+        self.is_key_of_other(user, call)
     }
 
     fn has_room_for(&self, user: &str, call: OnceId) -> bool {

@@ -70,6 +70,7 @@ pub(crate) struct Settings {
     pub(crate) expire_after: Option<Duration>,
     pub(crate) clock_ahead: Duration,
     pub(super) is_open_to_guests: bool,
+    pub(super) guest_methods: Option<Vec<Box<str>>>,
     pub(super) version: u32,
     pub(super) removed_fields: Vec<Box<str>>,
     /// The other kinds under which the host looks for states.
@@ -90,7 +91,9 @@ impl<A> Entities<A> {
         self.settings.is_shared()
     }
 
-    /// Lets the node's guests call and watch entities of this type, and pass references to them.
+    /// Lets the node's guests reach entities of this type, and pass references to them.
+    ///
+    /// List the methods that they may call with [`guest_methods`](Self::guest_methods), or the node fails to start.
     ///
     /// A guest can then name any key, so check it in the methods. It reaches an entity only at the node that runs it.
     /// If it has not connected to that member of a cluster, its call fails at once with `Unauthorized`.
@@ -98,6 +101,33 @@ impl<A> Entities<A> {
     pub fn open_to_guests(mut self) -> Self {
         self.settings.is_open_to_guests = true;
         self
+    }
+
+    /// Lists the methods that guests may call or subscribe to, if the type is [open to them](Self::open_to_guests).
+    ///
+    /// A guest's call of any other method fails with `Unauthorized`, and does not run. The list does not limit trusted
+    /// peers, posts, or the node's own calls. So leave out the methods that are meant for posts, such as a `deposit`.
+    ///
+    /// Name each method as in the source. Write `Trait::method` if the type and its protocols have several methods of
+    /// that name, or if it implements all instances of a generic protocol. An unknown name fails the node's start.
+    /// Further calls add to the list.
+    ///
+    /// ```
+    /// # use actor_entity::{Entities, MemoryStore};
+    /// # #[derive(Default, serde::Serialize, serde::Deserialize)]
+    /// # struct Account;
+    /// let accounts = Entities::<Account>::new(MemoryStore::new()).open_to_guests().guest_methods(["balance", "transfer"]);
+    /// ```
+    #[must_use]
+    pub fn guest_methods<'a>(mut self, names: impl IntoIterator<Item = &'a str>) -> Self {
+        self.settings.guest_methods.get_or_insert_default().extend(names.into_iter().map(Box::from));
+        self
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn listed_guest_methods(&self) -> Option<Vec<Box<str>>> {
+        self.settings.guest_methods.clone()
     }
 
     #[doc(hidden)]
@@ -261,6 +291,7 @@ impl Settings {
             expire_after: None,
             clock_ahead: Duration::ZERO,
             is_open_to_guests: false,
+            guest_methods: None,
             version: 1,
             removed_fields: Vec::new(),
             former_kinds: Vec::new(),

@@ -2,10 +2,7 @@
 
 use std::{
     collections::VecDeque,
-    sync::{
-        Mutex, MutexGuard,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -84,7 +81,6 @@ pub(crate) struct StoreMeter {
     unloaded_lines: LogLimit,
     unsaved_lines: LogLimit,
     state_lines: LogLimit,
-    has_warned_of_key: AtomicBool,
 }
 
 struct MeterState {
@@ -108,7 +104,6 @@ impl StoreMeter {
             unloaded_lines: LogLimit::default(),
             unsaved_lines: LogLimit::default(),
             state_lines: LogLimit::default(),
-            has_warned_of_key: AtomicBool::new(false),
         }
     }
 
@@ -134,17 +129,6 @@ impl StoreMeter {
 
     pub(crate) fn has_answered(&self) {
         self.lock().answered_at = Instant::now();
-    }
-
-    /// Logs that a stored result has gone to another user. It does so only once, because a program may want that.
-    pub(crate) fn warn_of_shared_key(&self, method: &str) {
-        if !self.has_warned_of_key.swap(true, Ordering::Relaxed) {
-            tracing::warn!(
-                method,
-                "a call has got the stored result of another user, because both have the same idempotency key; \
-                 to keep them apart, put `ctx.user()` into the key (further cases are not logged)"
-            );
-        }
     }
 
     /// Counts a request that has ended.

@@ -182,10 +182,14 @@ impl KeptResults {
         }
     }
 
-    /// Returns `true` if the call's result was stored for another user. The program itself may share results with any.
-    pub(crate) fn is_of_other(&self, user: User, call: OnceId) -> bool {
-        let Some(kept) = self.by_id.get(&(call.caller, call.number)) else { return false };
-        kept.user != user && kept.user != User::UNKNOWN && !kept.user.is_program() && !user.is_program()
+    /// Returns `true` if another user's call has run with the call's key, whatever its arguments were. Calls without a
+    /// user share their keys with all, so that the program can finish what a user has begun.
+    pub(crate) fn is_key_of_other(&self, user: User, call: OnceId) -> bool {
+        if !call.has_key() || user.is_program() {
+            return false;
+        }
+        let is_other = |other: User| other != user && other != User::UNKNOWN && !other.is_program();
+        self.of_caller(call.caller).any(|(_, kept)| is_other(kept.user) && kept.ends_at() > now())
     }
 
     /// Returns `false` if the call would give its user more than `count_max` results.

@@ -259,6 +259,7 @@ async fn members_that_cannot_share_their_stores_are_refused() {
         }
     }
     let first = Node::builder()
+        .trust(|_| true)
         .listen("mem://refused-first")
         .join(None::<&str>)
         .entities::<Counter>(Private::default())
@@ -267,6 +268,7 @@ async fn members_that_cannot_share_their_stores_are_refused() {
         .unwrap();
     assert_eq!(first.entity::<Counter>("a").add(1).await, Ok(1));
     let second = Node::builder()
+        .trust(|_| true)
         .listen("mem://refused-second")
         .join([first.address()])
         .entities::<Counter>(Private::default())
@@ -276,6 +278,7 @@ async fn members_that_cannot_share_their_stores_are_refused() {
     assert!(error.contains("entities `Counter`") && error.contains("that all of them can reach"), "{error}");
     // Members that do not host the type are welcome.
     let third = Node::builder()
+        .trust(|_| true)
         .listen("mem://refused-third")
         .join([first.address()])
         .entities::<Account>(Private::default())

@@ -34,6 +34,26 @@ fn a_folder_belongs_to_one_store_at_a_time() {
     FileStore::open(folder.path()).unwrap();
 }
 
+#[cfg(unix)]
+#[tokio::test]
+async fn new_folders_are_private_and_existing_ones_keep_their_modes() {
+    use std::{fs, os::unix::fs::PermissionsExt, path::Path};
+
+    let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
+    let folder = tempfile::tempdir().unwrap();
+    let [new, backup, given, given_backup] = ["a/new", "b/backup", "c", "d"].map(|name| folder.path().join(name));
+    for existing in [&given, &given_backup] {
+        fs::create_dir(existing).unwrap();
+        fs::set_permissions(existing, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    FileStore::open(&new).unwrap().backup(&backup).await.unwrap();
+    FileStore::open(&given).unwrap().backup(&given_backup).await.unwrap();
+    for (store, expected) in [(new, 0o700), (backup, 0o700), (given, 0o755), (given_backup, 0o755)] {
+        let modes = [mode(&store), mode(&store.join("data")), mode(&store.join("entity-log"))];
+        assert_eq!(modes, [expected, 0o700, 0o700], "{}", store.display());
+    }
+}
+
 /// The delay stands for Windows, which releases the lock of a dead process late.
 #[test]
 fn a_folder_opens_if_its_lock_is_released_a_moment_later() {

@@ -44,6 +44,27 @@ async fn a_key_has_one_effect_through_any_node_and_across_a_crash() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_key_of_another_user_is_refused_with_any_arguments_until_it_ends() {
+    let store = Tripwire::default();
+    let add = async |node: &Node, user, cents| {
+        purse(node, "shared").add(cents).metadata("user", user).exactly_once().key("order-1").await
+    };
+    let first = purses(store.clone()).await;
+    assert_eq!(add(&first, "anna", 5).await, Ok(5));
+    check_refused(add(&first, "ben", 5).await, "another user's call has run with this");
+    first.shutdown().await;
+    let node = purses(store).await;
+    for cents in [5, 6] {
+        check_refused(add(&node, "ben", cents).await, "another user's call has run with this");
+    }
+    assert_eq!(add(&node, "anna", 5).await, Ok(5));
+    assert_eq!(purse(&node, "shared").add(5).exactly_once().key("order-1").await, Ok(5));
+    assert_eq!(read(&node, "shared").await.cents, 5);
+    tokio::time::sleep(25 * HOUR).await;
+    assert_eq!(add(&node, "ben", 5).await, Ok(10));
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_empty_key_and_a_key_for_an_ordinary_actor_are_refused() {
     let node = purses(Tripwire::default()).await;
     check_refused(purse(&node, "anna").add(5).exactly_once().key("").await, "is empty");

@@ -65,7 +65,8 @@ async fn messages_follow_their_entities_in_order_when_members_join_and_leave() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_and_calls_through_a_new_reference_keep_their_order() {
-    let builder = Node::builder().listen("mem://entities-in-order").entities::<Journal>(MemoryStore::new());
+    let builder =
+        Node::builder().trust(|_| true).listen("mem://entities-in-order").entities::<Journal>(MemoryStore::new());
     let host = builder.start().await.unwrap();
     let client = Node::builder().start().await.unwrap();
     client.connect(host.address()).await.unwrap();
@@ -334,7 +335,7 @@ async fn a_message_to_an_entity_that_was_found_pays_no_pause_of_an_earlier_outag
     let call = sleeper.rest(Duration::from_secs(20)).timeout(Duration::from_secs(60));
     let (given_up, _host) = tokio::join!(tokio::time::timeout(Duration::from_secs(8), call), async {
         sleep(Duration::from_secs(3)).await;
-        let builder = Node::builder().listen("mem://late-host").entities::<Sleeper>(MemoryStore::new());
+        let builder = Node::builder().trust(|_| true).listen("mem://late-host").entities::<Sleeper>(MemoryStore::new());
         let host = builder.start().await.unwrap();
         client.connect(host.address()).await.unwrap();
         host

@@ -42,6 +42,7 @@ async fn new_posts_run_once_after_only_their_sender_was_restored() {
     for (future_epochs, later_epochs) in [(1, 0), (1, 1), (4, 0), (4, 1), (4, 6)] {
         let store = Restorable::default();
         let receivers = Node::builder()
+            .trust(|_| true)
             .listen(format!("mem://restored-{future_epochs}-{later_epochs}"))
             .entities::<Purse>(MemoryStore::new())
             .start()
@@ -87,8 +88,13 @@ async fn results_that_a_restored_sender_does_not_know_do_not_hold_it_up() {
     let store = Restorable::default();
     let backup = store.backup();
     let line = Shaky::over(store.clone());
-    let receivers =
-        Node::builder().listen("mem://restored").entities::<Purse>(MemoryStore::new()).start().await.unwrap();
+    let receivers = Node::builder()
+        .trust(|_| true)
+        .listen("mem://restored")
+        .entities::<Purse>(MemoryStore::new())
+        .start()
+        .await
+        .unwrap();
     let node = Node::builder().entities::<Order>(line.clone()).start().await.unwrap();
     order(&node, "1").ask("ben".into(), 0, vec![30_000]).await.unwrap();
     line.set_line(Line::Silent);

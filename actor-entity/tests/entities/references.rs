@@ -114,7 +114,9 @@ async fn all_work(node: &Node, accounts: Accounts, count: usize, length: usize) 
 #[tokio::test(start_paused = true)]
 async fn a_client_that_knows_one_member_reaches_the_entities_of_the_others() {
     let store = MemoryStore::new();
-    let member = |address| Node::builder().listen(address).join(["mem://known"]).entities::<Account>(store.clone());
+    let member = |address| {
+        Node::builder().trust(|_| true).listen(address).join(["mem://known"]).entities::<Account>(store.clone())
+    };
     let known = member("mem://known").start().await.unwrap();
     let other = member("mem://other").start().await.unwrap();
     known.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(30)).await.unwrap();

@@ -66,6 +66,7 @@ async fn member(address: &str, contact: Option<&Address>) -> Node {
     let store = PostgresStore::connect(address).await.unwrap();
     let counters = Entities::new(store).store_timeout(Duration::from_secs(1));
     Node::builder()
+        .trust(|_| true)
         .listen("tcp://127.0.0.1:0")
         .join(contact.cloned())
         .entities::<Counter>(counters)

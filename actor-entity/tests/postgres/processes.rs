@@ -58,7 +58,8 @@ fn be_a_member() {
     runtime.block_on(async {
         let store = PostgresStore::connect(&database).await.unwrap();
         let contacts = variable("BANK_CONTACTS");
-        let builder = Node::builder().listen(&*variable("BANK_ADDRESS")).join(contacts.split_terminator(','));
+        let builder =
+            Node::builder().trust(|_| true).listen(&*variable("BANK_ADDRESS")).join(contacts.split_terminator(','));
         let node = builder.entities::<Account>(store.clone()).entities::<Journal>(store).start().await.unwrap();
         node.register("witness", &node.spawn(Witness)).unwrap();
         println!("listening at {}", node.address());

@@ -54,7 +54,8 @@ fn be_a_member() {
     runtime.block_on(async {
         let store = PostgresStore::connect(&database).await.unwrap();
         let contacts = variable("BANK_CONTACTS");
-        let builder = Node::builder().listen(&*variable("BANK_ADDRESS")).join(contacts.split_terminator(','));
+        let builder =
+            Node::builder().trust(|_| true).listen(&*variable("BANK_ADDRESS")).join(contacts.split_terminator(','));
         let node = example::open(builder, Arc::new(store)).await.unwrap();
         let (door, mut is_open) = tokio::sync::watch::channel(false);
         node.register("door", &node.spawn(Door(door))).unwrap();

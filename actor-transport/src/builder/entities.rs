@@ -2,13 +2,17 @@
 
 use std::{any::TypeId, sync::Arc};
 
-use actor_core::DistributedActor;
+use actor_core::{
+    __macro::{has_generic_protocols, remote_methods_of},
+    DistributedActor,
+};
 use actor_entity::{Entities as EntityOptions, Host, kind_of};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::NodeBuilder;
 use crate::{
     extensions::entities::{
+        guest_methods::GuestSettings,
         names::{FORMAT_LABEL, POOLED, PRIVATE, label},
         owners::Owners,
         table::HostedType,
@@ -51,19 +55,25 @@ impl NodeBuilder {
     where
         A: DistributedActor<System = Node> + Default + Serialize + DeserializeOwned,
     {
+        let kind = kind_of::<A>();
         let former_kind = self.entity_types.former_kind::<A>();
         let options = store.into().with_former_kind(former_kind);
         // Only members that share the store share the entities.
         let is_shared = options.is_shared();
-        let is_open_to_guests = options.is_open_to_guests();
+        let guests = GuestSettings {
+            is_open: options.is_open_to_guests(),
+            listed: options.listed_guest_methods(),
+            methods: remote_methods_of::<A>,
+            has_generic_protocols: has_generic_protocols::<A>(),
+        };
         let store = if is_shared { POOLED } else { PRIVATE };
         // The host needs the node, so it is created when that starts.
-        let host = Box::new(move |inner: &Arc<Inner>| {
+        let host = Box::new(move |inner: &Arc<Inner>, guest_methods| {
             let node = Node::without_guard(inner.clone());
             let host = Host::<A>::erased(&node, inner.id, options, Arc::new(Owners(inner.clone())));
-            HostedType { ty: TypeId::of::<A>(), is_shared, is_open_to_guests, former_kind, host }
+            HostedType { ty: TypeId::of::<A>(), is_shared, guest_methods, former_kind, host }
         });
-        self.entity_types.0.push(EntityType { former_kind, is_reentrant: A::IS_REENTRANT, host });
-        self.label(label(kind_of::<A>()), store).label(FORMAT_LABEL.0, FORMAT_LABEL.1)
+        self.entity_types.0.push(EntityType { kind, former_kind, is_reentrant: A::IS_REENTRANT, guests, host });
+        self.label(label(kind), store).label(FORMAT_LABEL.0, FORMAT_LABEL.1)
     }
 }

@@ -54,6 +54,23 @@ pub(super) fn damaged(path: &Path, why: impl Display) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, format!("the store is damaged: {} {why} ({advice})", path.display()))
 }
 
+/// Creates a folder that only its owner can enter. That protects all files in it, whatever their own modes are.
+pub(super) fn create_private(folder: &Path) -> io::Result<()> {
+    #[cfg_attr(not(unix), expect(unused_mut))]
+    let mut builder = fs::DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.create(folder)
+}
+
+/// Creates a private folder, unless it exists. One that exists keeps its mode.
+pub(super) fn ensure_private(folder: &Path) -> io::Result<()> {
+    match create_private(folder) {
+        Err(_) if folder.is_dir() => Ok(()),
+        created => created,
+    }
+}
+
 /// Returns a function that adds the path to an error.
 pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))

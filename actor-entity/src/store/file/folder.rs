@@ -25,7 +25,7 @@ use std::{
 use fs4::fs_std::FileExt;
 
 use super::{
-    disk::{at, damaged, optional, sync_folder},
+    disk::{at, create_private, damaged, ensure_private, optional, sync_folder},
     format_1,
     log::{FrameLog, HEAD, Snapshot},
     reserve::Reserve,
@@ -52,7 +52,12 @@ impl Folder {
     pub(super) fn lock(path: &Path) -> io::Result<Self> {
         // Files are opened by name later on, when the process may have another working directory.
         let path = std::path::absolute(path)?;
-        create_all(&path)?;
+        if !path.is_dir() {
+            let parent = path.parent().unwrap_or(&path);
+            create_all(parent)?;
+            ensure_private(&path)?;
+            sync_parent(parent)?;
+        }
         let lock = File::options().write(true).create(true).truncate(false).open(path.join("lock"))?;
         let end = Instant::now() + LOCK_PATIENCE;
         while !FileExt::try_lock_exclusive(&lock)? {
@@ -157,7 +162,7 @@ impl Folder {
         // Both fail if another backup was faster, whose files must stay.
         match is_empty {
             Some(false) => return Err(io::Error::other("the folder is not empty")),
-            Some(true) => fs::create_dir(path.join(LOG))?,
+            Some(true) => create_private(&path.join(LOG))?,
             None => create_with_log(path)?,
         }
         let result = Self::lock(path).and_then(|folder| {
@@ -166,7 +171,7 @@ impl Folder {
             let data = folder.data();
             let mark = folder.data().join(BACKUP_MARK);
             let head = fs::read(folder.log().join(HEAD))?;
-            fs::create_dir(&data).map_err(at(&data))?;
+            create_private(&data).map_err(at(&data))?;
             File::create(&mark)
                 .and_then(|mut it| it.write_all(&head).and_then(|()| it.sync_all()))
                 .map_err(at(&mark))?;
@@ -215,7 +220,7 @@ impl Folder {
     fn write_version(&self) -> io::Result<()> {
         let data = self.data();
         let new = self.data().join("version.new");
-        fs::create_dir_all(&data).map_err(at(&data))?;
+        ensure_private(&data).map_err(at(&data))?;
         sync_folder(&self.path)?;
         let write = |mut file: File| file.write_all(VERSION).and_then(|()| file.sync_all());
         File::create(&new).and_then(write).and_then(|()| fs::rename(&new, data.join("version"))).map_err(at(&new))?;
@@ -243,8 +248,10 @@ fn create_with_log(path: &Path) -> io::Result<()> {
     let parent = path.parent().unwrap_or(path);
     let new = parent.join(format!(".backup-{:016x}", random()));
     create_all(parent)?;
-    let created =
-        fs::create_dir_all(new.join(LOG)).and_then(|()| sync_folder(&new)).and_then(|()| fs::rename(&new, path));
+    let created = create_private(&new)
+        .and_then(|()| create_private(&new.join(LOG)))
+        .and_then(|()| sync_folder(&new))
+        .and_then(|()| fs::rename(&new, path));
     if created.is_err() {
         let _ = fs::remove_dir_all(&new);
     }

@@ -17,7 +17,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::disk::{Fields, at, damaged, numbered_files, optional, read_at, required, sync_folder, write_at};
+use super::disk::{
+    Fields, at, damaged, ensure_private, numbered_files, optional, read_at, required, sync_folder, write_at,
+};
 
 pub(super) const HEAD: &str = "head";
 /// A segment that is being written again. It is beside the log's folder, which has only whole ones.
@@ -54,7 +56,7 @@ pub(super) struct FrameLog {
 impl FrameLog {
     /// Creates an empty log in a folder that is missing or empty.
     pub(super) fn create(folder: &Path) -> io::Result<Self> {
-        fs::create_dir_all(folder).map_err(at(folder))?;
+        ensure_private(folder).map_err(at(folder))?;
         let first = segment_path(folder, 0);
         File::create_new(&first).and_then(|file| file.sync_all()).map_err(at(&first))?;
         create_head(folder, 0..0)?;

@@ -16,8 +16,9 @@ pub(super) struct Address {
     pub(super) hosts: Vec<PostgresHost>,
     /// The settings that all hosts share. It names no host.
     pub(super) config: Config,
-    pub(super) encryption: Encryption,
-    pub(super) tls: TlsOptions,
+    /// `None` if the address has no `sslmode`. It then depends on the server: see `protection`.
+    encryption: Option<Encryption>,
+    tls: TlsOptions,
     /// Time limit for each new connection.
     pub(super) connect_timeout: Duration,
 }
@@ -31,6 +32,14 @@ pub(super) struct PostgresHost {
     pub(super) port: u16,
     /// How errors name the host.
     pub(super) label: String,
+}
+
+/// How the connections to one server are protected.
+pub(super) struct Protection {
+    pub(super) encryption: Encryption,
+    pub(super) tls: TlsOptions,
+    /// `true` if TLS is required only because the server is on another machine.
+    pub(super) is_implied: bool,
 }
 
 /// Whether a connection uses TLS.
@@ -105,6 +114,21 @@ impl Address {
         Ok(Self { hosts: hosts(&names, &ips, &ports, may_show_hosts)?, config, encryption, tls, connect_timeout })
     }
 
+    /// Returns the protection for the server at `ip`, which is `None` for a Unix socket. Without `sslmode`, that is
+    /// `prefer` on this machine, and `verify-full` on any other.
+    pub(super) fn protection(&self, ip: Option<IpAddr>) -> Protection {
+        let tls = self.tls.clone();
+        let is_here = ip.map(|ip| ip.to_canonical()).is_none_or(|ip| ip.is_loopback() || ip.is_unspecified());
+        match self.encryption {
+            Some(encryption) => Protection { encryption, tls, is_implied: false },
+            None if is_here => Protection { encryption: Encryption::Preferred, tls, is_implied: false },
+            None => {
+                let tls = TlsOptions { verify: Verify::Name, ..tls };
+                Protection { encryption: Encryption::Always, tls, is_implied: true }
+            }
+        }
+    }
+
     /// Returns a likely cause of a failed login. A password is not trimmed, because it may have any character.
     pub(super) fn advice(&self) -> Option<String> {
         let password = str::from_utf8(self.config.get_password()?).ok()?;
@@ -163,22 +187,23 @@ struct Ssl {
 
 impl Ssl {
     /// Decides from `sslmode` and the named files whether to encrypt, and how to verify the server's certificate.
-    fn meaning(self) -> Result<(Encryption, TlsOptions), StoreError> {
+    fn meaning(self) -> Result<(Option<Encryption>, TlsOptions), StoreError> {
         let is_system = self.roots.as_ref().is_some_and(|roots| roots.as_os_str() == "system");
-        let mode = self.mode.as_deref().unwrap_or(if is_system { "verify-full" } else { "prefer" });
+        let mode = if is_system { self.mode.as_deref().or(Some("verify-full")) } else { self.mode.as_deref() };
         let roots = if is_system { None } else { self.roots.map(Pem::File) };
         let with_roots = if roots.is_some() { Verify::Chain } else { Verify::Nothing };
         let (encryption, verify) = match mode {
-            "disable" => (Encryption::Never, Verify::Nothing),
-            "allow" => (Encryption::Allowed, with_roots),
-            "prefer" => (Encryption::Preferred, with_roots),
-            "require" => (Encryption::Always, with_roots),
-            "verify-ca" if roots.is_some() => (Encryption::Always, Verify::Chain),
+            None => (None, with_roots),
+            Some("disable") => (Some(Encryption::Never), Verify::Nothing),
+            Some("allow") => (Some(Encryption::Allowed), with_roots),
+            Some("prefer") => (Some(Encryption::Preferred), with_roots),
+            Some("require") => (Some(Encryption::Always), with_roots),
+            Some("verify-ca") if roots.is_some() => (Some(Encryption::Always), Verify::Chain),
             // Anyone can get a certificate that the system's roots have signed, so only its name proves something.
-            "verify-ca" | "verify-full" => (Encryption::Always, Verify::Name),
+            Some("verify-ca" | "verify-full") => (Some(Encryption::Always), Verify::Name),
             _ => return Err(bad("`sslmode` must be disable, allow, prefer, require, verify-ca or verify-full")),
         };
-        if is_system && mode != "verify-full" {
+        if is_system && mode != Some("verify-full") {
             return Err(bad("`sslmode` must be verify-full if `sslrootcert` is `system`"));
         }
         let identity = match (self.certificate, self.key) {
@@ -187,5 +212,30 @@ impl Ssl {
             _ => return Err(bad("`sslcert` and `sslkey` must be given together")),
         };
         Ok((encryption, TlsOptions { roots, identity, verify }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn protection(parameters: &str, ip: Option<&str>) -> (Encryption, Verify) {
+        let address = Address::parse(&format!("host=db {parameters}")).unwrap();
+        let protection = address.protection(ip.map(|ip| ip.parse().unwrap()));
+        (protection.encryption, protection.tls.verify)
+    }
+
+    #[test]
+    fn without_sslmode_only_a_server_on_this_machine_is_not_verified() {
+        for here in [None, Some("127.0.0.1"), Some("127.8.0.1"), Some("::1"), Some("::ffff:127.0.0.1")] {
+            assert_eq!(protection("", here), (Encryption::Preferred, Verify::Nothing), "{here:?}");
+            assert_eq!(protection("sslrootcert=ca.crt", here), (Encryption::Preferred, Verify::Chain), "{here:?}");
+        }
+        for elsewhere in ["192.0.2.1", "2001:db8::1", "::ffff:192.0.2.1"].map(Some) {
+            assert_eq!(protection("", elsewhere), (Encryption::Always, Verify::Name));
+            assert_eq!(protection("sslrootcert=ca.crt", elsewhere), (Encryption::Always, Verify::Name));
+            assert_eq!(protection("sslmode=prefer", elsewhere), (Encryption::Preferred, Verify::Nothing));
+            assert_eq!(protection("sslmode=disable", elsewhere), (Encryption::Never, Verify::Nothing));
+        }
     }
 }

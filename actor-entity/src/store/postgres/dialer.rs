@@ -2,6 +2,7 @@
 
 use std::{
     hash::{BuildHasher, RandomState},
+    io,
     net::IpAddr,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
@@ -20,7 +21,7 @@ use tokio_postgres::{
 };
 
 use super::{
-    address::{Address, Encryption, PostgresHost},
+    address::{Address, Encryption, PostgresHost, Protection},
     cancel::Endpoint,
     connection::{Connection, Open, failed, open_with},
     connector::Connector,
@@ -37,6 +38,12 @@ const AGAIN_PAUSE: Duration = Duration::from_millis(500);
 const SYSTEM: &str = "SELECT system_identifier FROM pg_control_system()";
 
 pub(super) const FORMER_PRIMARY: &str = "it is a former primary, which lacks the latest changes";
+
+/// What an error adds if the address has no `sslmode`, with the store's TLS and with the user's.
+const IMPLIED_VERIFY: &str = "without `sslmode`, a host on another machine gets `verify-full`: name its authority with \
+    `sslrootcert`, or set `sslmode=disable` if you trust the network";
+const IMPLIED_REQUIRE: &str =
+    "without `sslmode`, a host on another machine gets `require`: set `sslmode=disable` if you trust the network";
 
 pub(super) struct Dialer {
     address: Address,
@@ -103,7 +110,7 @@ impl Dialer {
 
     /// Connects to one IP address. Fails if the server is a standby, or a former primary with an older timeline.
     async fn try_ip(self: Arc<Self>, number: usize, ip: Option<IpAddr>) -> Result<(Connection, Latest), StoreError> {
-        let mut connection = self.open(&self.address.hosts[number], ip).await?;
+        let mut connection = self.open(&self.address.hosts[number], ip, self.address.protection(ip)).await?;
         let is_read_only = connection.ask("SHOW transaction_read_only").await.map_err(|error| failed(&error))?;
         if is_read_only.as_deref() == Some("on") {
             return Err(StoreError::new("it is a standby, or read-only"));
@@ -126,30 +133,45 @@ impl Dialer {
     }
 
     /// Opens a connection with the encryption of `sslmode`. The modes `allow` and `prefer` may try the other way, too.
-    async fn open(&self, host: &PostgresHost, ip: Option<IpAddr>) -> Result<Connection, StoreError> {
+    async fn open(
+        &self,
+        host: &PostgresHost,
+        ip: Option<IpAddr>,
+        protection: Protection,
+    ) -> Result<Connection, StoreError> {
+        let Protection { encryption, tls, is_implied } = protection;
+        let with_default = |why: StoreError| {
+            if !is_implied {
+                return why;
+            }
+            let default = if self.open.is_some() { IMPLIED_REQUIRE } else { IMPLIED_VERIFY };
+            StoreError::new(format_args!("{why} ({default})"))
+        };
+        let explain = |error: &tokio_postgres::Error| {
+            if may_concern_tls(error) { with_default(self.explain(error)) } else { self.explain(error) }
+        };
         let attempt = |open: &Open, mode| {
             let mut config = self.address.config.clone();
             config.host(&host.name).port(host.port).ssl_mode(mode);
             if let Some(ip) = ip {
                 config.hostaddr(ip);
             }
-            let tls = if mode == SslMode::Disable { None } else { Some(self.address.tls.clone()) };
+            let tls = if mode == SslMode::Disable { None } else { Some(tls.clone()) };
             open(config, Endpoint { name: host.name.clone(), ip, port: host.port, tls })
         };
         let plain = open_with(NoTls);
-        let encryption = self.address.encryption;
         let mode = match encryption {
             Encryption::Never => SslMode::Disable,
             Encryption::Allowed | Encryption::Preferred => SslMode::Prefer,
             Encryption::Always => SslMode::Require,
         };
         if let Some(open) = &self.open {
-            return attempt(open, mode).await.map_err(|error| self.explain(&error));
+            return attempt(open, mode).await.map_err(|error| explain(&error));
         }
         if encryption == Encryption::Never || host.is_socket() {
             return attempt(&plain, SslMode::Disable).await.map_err(|error| self.explain(&error));
         }
-        let connector = Connector::new(self.address.tls.clone(), &host.name).await?;
+        let connector = Connector::new(tls.clone(), &host.name).await.map_err(with_default)?;
         let encrypted = open_with(connector.clone());
         let first = match encryption {
             Encryption::Allowed => attempt(&plain, SslMode::Disable),
@@ -162,7 +184,7 @@ impl Dialer {
         let (second, how) = match encryption {
             Encryption::Allowed if first.as_db_error().is_some() => (attempt(&encrypted, SslMode::Require), "with"),
             Encryption::Preferred if connector.has_begun() => (attempt(&plain, SslMode::Disable), "without"),
-            _ => return Err(self.explain(&first)),
+            _ => return Err(explain(&first)),
         };
         let both =
             |second| StoreError::new(format_args!("{}; {how} TLS: {}", self.explain(&first), self.explain(&second)));
@@ -182,6 +204,12 @@ impl Dialer {
     fn latest(&self) -> MutexGuard<'_, Latest> {
         actor_wire::lock(&self.latest)
     }
+}
+
+/// Returns `false` for an error of the database or of the operating system, which another `sslmode` would not avoid.
+fn may_concern_tls(error: &tokio_postgres::Error) -> bool {
+    let of_io = std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<io::Error>());
+    error.as_db_error().is_none() && of_io.and_then(io::Error::raw_os_error).is_none()
 }
 
 /// Parses the result of `TIMELINE`: the hexadecimal digits with which the name of the server's log file begins.
@@ -233,4 +261,37 @@ async fn first_of<T: Send + 'static>(
     }
     errors.dedup();
     Err(StoreError::new(errors.into_iter().flatten().collect::<Vec<_>>().join("; ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpListener,
+    };
+
+    use super::*;
+
+    /// The server is on loopback, and gets the protection of one on another machine.
+    #[tokio::test]
+    async fn a_distant_server_without_tls_gets_no_login_and_the_error_names_sslmode() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let local = listener.local_addr().unwrap();
+        let address = Address::parse(&format!("host=127.0.0.1 port={} user=bank", local.port())).unwrap();
+        let mut protection = address.protection(Some("192.0.2.1".parse().unwrap()));
+        // The machine may have no root certificates.
+        protection.tls.verify = crate::store::tls::Verify::Nothing;
+        let dialer = Dialer::new(address, None);
+        let server = async {
+            let (mut socket, _) = listener.accept().await.unwrap();
+            socket.read_exact(&mut [0; 8]).await.unwrap();
+            socket.write_all(b"N").await.unwrap();
+            socket.read_to_end(&mut Vec::new()).await.unwrap()
+        };
+        let (opened, login_length) =
+            tokio::join!(dialer.open(&dialer.address.hosts[0], Some(local.ip()), protection), server);
+        let error = opened.err().unwrap().to_string();
+        assert!(error.contains("does not support TLS") && error.contains(IMPLIED_VERIFY), "{error}");
+        assert_eq!(login_length, 0);
+    }
 }

@@ -131,10 +131,13 @@ impl PostgresStore {
     /// |---|---|---|
     /// | `disable` | no | |
     /// | `allow` | only if the server insists | as for `require` |
-    /// | `prefer` (default) | yes, unless that fails | as for `require` |
+    /// | `prefer` | yes, unless that fails | as for `require` |
     /// | `require` | yes | nothing, or its authority if `sslrootcert` names a file |
     /// | `verify-ca` | yes | its authority |
     /// | `verify-full` | yes | its authority and the host name |
+    ///
+    /// Without `sslmode`, a server on another machine gets `verify-full`, and one at a loopback address gets `prefer`. A
+    /// Unix socket is never encrypted.
     ///
     /// `sslrootcert` names a PEM file with the authorities to trust. The value `system` stands for those of the
     /// operating system, and implies `verify-full`. Without `sslrootcert`, both `verify-` modes use the system's
@@ -157,6 +160,8 @@ impl PostgresStore {
 
     /// Connects to a database, with the encryption that `tls` provides: see the crates `tokio-postgres-rustls` and
     /// `postgres-native-tls`.
+    ///
+    /// Without `sslmode`, a server on another machine gets `require`. Checking its certificate is up to `tls`.
     ///
     /// # Errors
     /// As [`connect`](Self::connect), and if the address says which certificates to use or to check.

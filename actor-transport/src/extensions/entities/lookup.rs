@@ -27,9 +27,11 @@ const LET_GO_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Learns the name of an entity that the peer has sent a reference to. Returns `false` if this is not an entity.
 pub(crate) fn hear_of_entity(link: &PeerLink, node: NodeId, addresses: &[String]) -> bool {
     let Some(id) = addresses.first().and_then(|address| entity_named(address)) else { return false };
-    // A peer cannot give an entity the id of another one.
     let entities = Entities::of(&link.inner);
-    if id.actor_id().node() == node && entities.check_access(link, id.kind()).is_ok() {
+    // A server that this node has dialed needs no trust to name its own entities.
+    let is_of_server = || link.guest.is_none() && !entities.is_hosted(id.kind());
+    // A peer cannot give an entity the id of another one.
+    if id.actor_id().node() == node && (entities.check_access(link, id.kind()).is_ok() || is_of_server()) {
         let route = entities.route(id);
         if link.is_trusted() {
             route.heard_from(link.peer());
@@ -98,7 +100,7 @@ async fn find_entity(link: &PeerLink, id: &EntityId) -> Result<(ActorId, Option<
                 };
                 tokio::time::timeout(LET_GO_WAIT_MAX, left).await.map_err(|_| SystemError::ShuttingDown)?;
             }
-            let instance = if link.guest.is_some() { ASK_THERE_IF_KNOWN } else { ASK_THERE };
+            let instance = if link.is_trusted() { ASK_THERE } else { ASK_THERE_IF_KNOWN };
             Ok((ActorId::new(owner, instance), None))
         }
     }

@@ -1,6 +1,7 @@
 //! Entities: actors that are addressed by key. Their state is in a store, and outlives every process.
 
 pub(crate) mod guesses;
+pub(crate) mod guest_methods;
 pub(crate) mod leaving;
 pub(crate) mod listing;
 pub(crate) mod live;
@@ -25,10 +26,11 @@ pub(crate) mod types;
 
 use std::{any::TypeId, sync::Arc};
 
-use actor_core::{ActorId, ActorRef, BoxFuture, DistributedActor, NodeId};
+use actor_core::{ActorId, ActorRef, AnyLocal, BoxFuture, DistributedActor, MethodInfo, NodeId, SystemError};
 use actor_entity::{EntityId, kind_of};
 
 use self::{
+    guest_methods::unlisted,
     leaving::{concerns_moving_entity, save_entities},
     lookup::{hear_of_entity, look_up_entity},
     posts::{LONG_POST, POST, serve_long_posts, serve_posts},
@@ -81,6 +83,10 @@ impl Extension for Entities {
 
     fn takes_introduction(&self, link: &PeerLink, id: NodeId, addresses: &[String]) -> bool {
         hear_of_entity(link, id, addresses)
+    }
+
+    fn check_guest_call(&self, inner: &Inner, entity: &AnyLocal<Node>, method: &MethodInfo) -> Result<(), SystemError> {
+        if self.is_listed(entity, method) { Ok(()) } else { Err(unlisted(method.name(), inner.id)) }
     }
 
     fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {

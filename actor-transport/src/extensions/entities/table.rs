@@ -7,12 +7,12 @@ use std::{
     time::Instant,
 };
 
-use actor_core::{ActorId, LogLimit, NameTable, NodeId, SystemError};
+use actor_core::{ActorId, AnyLocal, LogLimit, MethodInfo, NameTable, NodeId, SystemError};
 use actor_entity::{AnyHost, EntityId};
 use actor_wire::lock;
 use futures_util::future::join_all;
 
-use super::{guesses::Guesses, moves::Moves, search::Whereabouts};
+use super::{guesses::Guesses, guest_methods::GuestMethods, moves::Moves, search::Whereabouts};
 use crate::{
     node::{Node, PeerLink},
     snapshot::EntityTypeSnapshot,
@@ -39,10 +39,17 @@ pub(crate) struct HostedType {
     pub(crate) ty: TypeId,
     /// `false` if the store belongs to this node alone.
     pub(crate) is_shared: bool,
-    pub(crate) is_open_to_guests: bool,
+    /// `None` if the type is closed to guests.
+    pub(crate) guest_methods: Option<GuestMethods>,
     /// The kind that it has in states and references which version 0.1.0 has stored, if that is another one.
     pub(crate) former_kind: Option<&'static str>,
     pub(crate) host: Arc<dyn AnyHost<Node>>,
+}
+
+impl HostedType {
+    fn has_kind(&self, kind: &str) -> bool {
+        self.host.kind() == kind || self.former_kind == Some(kind)
+    }
 }
 
 impl Entities {
@@ -59,19 +66,35 @@ impl Entities {
         self.hosts().iter().find(|hosted| hosted.host.kind() == kind).map(|hosted| hosted.host.clone())
     }
 
-    /// Returns `true` if this node hosts entities of this kind, and lets guests call them.
+    /// Returns `true` if this node hosts entities of this kind, and lets guests reach them.
     pub(crate) fn is_open(&self, kind: &str) -> bool {
-        let has_kind = |hosted: &HostedType| hosted.host.kind() == kind || hosted.former_kind == Some(kind);
-        self.hosts().iter().any(|hosted| hosted.is_open_to_guests && has_kind(hosted))
+        self.hosts().iter().any(|hosted| hosted.guest_methods.is_some() && hosted.has_kind(kind))
+    }
+
+    /// Returns `true` if this node hosts entities of this kind, which may be a former one.
+    pub(super) fn is_hosted(&self, kind: &str) -> bool {
+        self.hosts().iter().any(|hosted| hosted.has_kind(kind))
     }
 
     /// Checks that the peer may reach entities of this kind. A guest does not learn which other kinds there are.
     pub(crate) fn check_access(&self, link: &PeerLink, kind: &str) -> Result<(), SystemError> {
-        if link.guest.is_none() || self.is_open(kind) {
+        if link.is_trusted() || self.is_open(kind) {
             return Ok(());
         }
-        let why = format!("entities `{kind}` are not open to guests (see `Entities::open_to_guests`)");
+        let node = link.inner.id;
+        let why = format!(
+            "entities `{kind}` are not open to guests: on node {node}, use `Entities::open_to_guests`, or accept this \
+             peer in `NodeBuilder::trust`"
+        );
         Err(SystemError::Unauthorized { why: why.into() })
+    }
+
+    /// Returns `true` if guests may call this method of an entity of this node.
+    pub(super) fn is_listed(&self, entity: &AnyLocal<Node>, method: &MethodInfo) -> bool {
+        let ty = entity.actor_type_id();
+        let hosts = lock(&self.hosts);
+        let hosted = hosts.iter().find(|hosted| hosted.ty == ty);
+        hosted.and_then(|hosted| hosted.guest_methods.as_ref()).is_some_and(|listed| listed.contains(method))
     }
 
     /// Returns what is known of an entity that may run elsewhere.

@@ -6,6 +6,7 @@ use actor_core::{DistributedActor, SystemError};
 use actor_entity::{EntityId, former_kind_of};
 
 use super::{
+    guest_methods::{GuestMethods, GuestSettings},
     names::refused,
     table::{Entities, HostedType},
     troubles::log_unclaimed_states,
@@ -20,12 +21,14 @@ use crate::{
 pub(crate) struct EntityTypes(pub(crate) Vec<EntityType>);
 
 pub(crate) struct EntityType {
+    pub(crate) kind: &'static str,
     pub(crate) former_kind: Option<&'static str>,
     pub(crate) is_reentrant: bool,
+    pub(crate) guests: GuestSettings,
     pub(crate) host: MakeHost,
 }
 
-type MakeHost = Box<dyn FnOnce(&Arc<Inner>) -> HostedType + Send>;
+type MakeHost = Box<dyn FnOnce(&Arc<Inner>, Option<GuestMethods>) -> HostedType + Send>;
 
 impl EntityTypes {
     /// Returns the kind under which version 0.1.0 has stored `A`, unless a type that was added earlier has it. That version
@@ -37,12 +40,11 @@ impl EntityTypes {
     /// Creates the hosts.
     ///
     /// # Errors
-    /// If two types have the same name, or a type cannot be an entity.
+    /// If two types have the same name, a type cannot be an entity, or its list for guests is missing or wrong.
     pub(crate) fn start(self, inner: &Arc<Inner>) -> Result<(), SystemError> {
         let mut hosts = Vec::<HostedType>::new();
-        for EntityType { former_kind, is_reentrant, host } in self.0 {
-            let hosted = host(inner);
-            let kind = hosted.host.kind();
+        for EntityType { kind, former_kind, is_reentrant, guests, host } in self.0 {
+            let guest_methods = guests.check().map_err(|why| refused(kind, &why))?;
             if is_reentrant {
                 return Err(refused(
                     kind,
@@ -56,7 +58,7 @@ impl EntityTypes {
                 let why = "two types have this name; give one another by `#[distributed_actor(name = \"..\")]`";
                 return Err(refused(kind, why));
             }
-            hosts.push(hosted);
+            hosts.push(host(inner, guest_methods));
         }
         if !hosts.is_empty() {
             Entities::of(inner).host_types(hosts);

@@ -260,6 +260,12 @@ fn prepare(
     };
     admit(info)?;
     call.admitted_as = Some(info);
+    if !link.is_trusted()
+        && let CallTarget::Actor(actor) = &target
+        && actor.actor_id().is_entity()
+    {
+        link.inner.extensions.iter().try_for_each(|extension| extension.check_guest_call(&link.inner, actor, info))?;
+    }
     let is_other_version = || method.structure != 0 && method.structure != types.structure(&link.context);
     let is_compared = !(link.inner.intercepting.is_used() && is_other_version());
     let written = if is_compared { serving.compare(method, info, types)? } else { Some(None) };

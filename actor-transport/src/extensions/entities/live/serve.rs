@@ -11,7 +11,7 @@ use futures_util::TryStreamExt as _;
 use super::watch::{METHODS_MAX, OWN_USER, Opened, Request, Update, WATCH, notices, watch, without_own_user};
 use crate::{
     Streaming,
-    extensions::entities::{lookup::number, table::Entities},
+    extensions::entities::{guest_methods::unlisted, lookup::number, table::Entities},
     node::{
         Node, PeerLink,
         calls::{
@@ -76,7 +76,14 @@ impl WatchRequest {
     async fn begin(self, reply: &mut NodeReply) -> Result<Opened, SystemError> {
         let Self { link, header, id, entity, watch, methods, updates } = self;
         let subscriber = Subscriber { link: &link, header, id: &id };
-        let Some((first, others)) = methods.split_first() else {
+        let is_open = |method: &&MethodInfo| link.is_trusted() || Entities::of(&link.inner).is_listed(&entity, method);
+        let (open, closed): (Vec<_>, Vec<_>) = methods.into_iter().partition(is_open);
+        let Some((first, others)) = open.split_first() else {
+            // A refusal of the hooks comes first, because the other errors show which methods the entity has.
+            if let Some(method) = closed.first() {
+                subscriber.admit(method, reply).await?;
+                return Err(unlisted(method.name(), link.inner.id));
+            }
             subscriber.admit(&UNKNOWN_METHOD, reply).await?;
             return Err(SystemError::UnknownMethod { method: subscriber.name_of_method().into() });
         };
