@@ -238,9 +238,10 @@ fn two_hundred_and_fifty_six_bogus_names_leave_nothing_behind() {
 #[test]
 fn a_flood_of_introductions_does_not_evict_known_nodes() {
     isolated(async {
-        let scene = Scene::begin().await;
+        let scene = Scene::of(Node::builder().trust(|_| true)).await;
         let friend = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
         let worker = friend.spawn(Worker::default());
+        crate::support::expose(&worker);
         scene.server.introduce(friend.id(), friend.addresses());
         let mut peer = scene.peer(1).await;
         let address = format!("tcp://{}:1", "x".repeat(240));
@@ -305,7 +306,7 @@ fn random_bytes_after_the_handshake_end_their_own_connection() {
 #[test]
 fn replies_that_come_together_with_bytes_that_are_no_frame_reach_their_callers() {
     isolated(async {
-        let scene = Scene::begin().await;
+        let scene = Scene::of(Node::builder().trust(|_| true)).await;
         for (round, callers) in [(0, 1_usize), (1, 3)] {
             let number = 100 + round;
             let mut peer = scene.peer(number).await;

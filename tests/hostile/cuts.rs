@@ -27,6 +27,7 @@ impl Clerk {
 async fn office(invariants: &Invariants, limits: Limits) -> (Node, ActorRef<Clerk>, TcpProxy) {
     let server = Node::builder().listen("tcp://127.0.0.1:0").limits(limits).start().await.unwrap();
     let clerk = server.spawn(Clerk { ledger: invariants.ledger().clone() });
+    crate::support::expose(&clerk);
     let proxy = TcpProxy::start(server.address()).await.unwrap();
     (server, clerk, proxy)
 }

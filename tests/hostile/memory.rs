@@ -38,6 +38,7 @@ fn announced_but_unsent_messages_do_not_block_other_peers() {
         let memory = MemoryTransport::new();
         let server = Node::builder().transport(memory.clone()).listen("mem://server").start().await.unwrap();
         let worker = server.spawn(Worker::default());
+        crate::support::expose(&worker);
         let mut peers = Vec::new();
         for number in 0..40 {
             let mut peer = connect(&memory, &server, 1 + number, "echo").await;
@@ -88,7 +89,9 @@ fn decoded_arguments_of_all_peers_together_are_bounded() {
         let server = network.node_with(|builder| builder.limits(limits)).await;
         let gate = Arc::new(Semaphore::new(0));
         let holder = server.spawn(Holder(gate.clone()));
+        crate::support::expose(&holder);
         let worker = server.spawn(Worker::default());
+        crate::support::expose(&worker);
         let before = Heap::now().bytes;
         let mut clients = Vec::new();
         let mut calls = JoinSet::new();
@@ -135,6 +138,7 @@ fn queued_casts_count_as_memory_after_their_sender_disconnects() {
         let server = network.node_with(|builder| builder.limits(limits)).await;
         let gate = Arc::new(Semaphore::new(0));
         let holder = server.spawn(Holder(gate.clone()));
+        crate::support::expose(&holder);
         let before = Heap::now().bytes;
         for _ in 0..20 {
             let client = network.node().await;
@@ -171,6 +175,7 @@ fn replies_that_peers_do_not_read_are_bounded_for_the_node() {
         let server = Node::builder().transport(memory.clone()).limits(limits).listen("mem://server");
         let server = server.start().await.unwrap();
         let worker = server.spawn(Worker::default());
+        crate::support::expose(&worker);
         let before = Heap::now().bytes;
         let mut peers = Vec::new();
         for number in 0..10 {
@@ -210,6 +215,7 @@ fn peers_that_hoard_one_large_message_each_are_bounded_and_others_are_served() {
             let server = Node::builder().transport(memory.clone()).limits(limits).listen("mem://server");
             let server = server.start().await.unwrap();
             let worker = server.spawn(Worker::default());
+            crate::support::expose(&worker);
             let actor = *worker.id();
             let before = Heap::now().bytes;
             let mut peers = JoinSet::new();

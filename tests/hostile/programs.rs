@@ -85,7 +85,7 @@ impl Explosive {
 fn panics_in_methods_drop_serialize_and_deserialize_stay_with_their_call() {
     isolated(async {
         const ROUNDS: usize = 30;
-        let mut scene = Scene::begin().await;
+        let mut scene = Scene::of(Node::builder().trust(|_| true)).await;
         let client = Node::builder().start().await.unwrap();
         client.introduce(scene.server.id(), scene.server.addresses());
         let place = |in_drop| {
@@ -140,6 +140,7 @@ fn a_method_that_blocks_its_thread_does_not_delay_other_actors() {
         let client = Node::builder().limits(limits).start().await.unwrap();
         client.introduce(scene.server.id(), scene.server.addresses());
         let worker = scene.server.spawn(Worker::default());
+        crate::support::expose(&worker);
         let remote: ActorRef<Worker> = client.resolve(worker.id()).unwrap();
         remote.seen().await.unwrap();
         let blocked: ActorRef<crate::scene::Victim> = client.resolve(scene.victim.id()).unwrap();

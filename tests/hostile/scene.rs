@@ -11,7 +11,7 @@ use std::{
 use actor_testkit::{Baseline, Heap, Invariants, RawPeer};
 use actor_transport::protocol::{CallId, Frame, HelloConfig};
 use distributed_actor::{
-    ActorRef, Limits, Node, NodeId, Streaming, SystemError, distributed_actor, system::MethodInfo,
+    ActorRef, Limits, Node, NodeBuilder, NodeId, Streaming, SystemError, distributed_actor, system::MethodInfo,
     transport::TcpTransport,
 };
 use tokio::{
@@ -112,9 +112,14 @@ impl Scene {
     }
 
     pub(crate) async fn with(limits: Limits) -> Self {
+        Self::of(Node::builder().limits(limits)).await
+    }
+
+    pub(crate) async fn of(builder: NodeBuilder) -> Self {
         let invariants = Invariants::begin();
-        let server = Node::builder().listen("tcp://127.0.0.1:0").limits(limits).start().await.unwrap();
+        let server = builder.listen("tcp://127.0.0.1:0").start().await.unwrap();
         let victim = server.spawn(Victim);
+        support::expose(&victim);
         let counter = server.spawn(Counter::default());
         server.register("counter", &counter).unwrap();
         drop(counter);

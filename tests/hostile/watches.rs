@@ -20,7 +20,7 @@ const HUNG_AFTER: Duration = Duration::from_secs(300);
 
 /// Runs an attack on an actor from four connections, and checks that the node takes at most that many bytes.
 async fn attack(bytes_max: usize, run: impl AsyncFn(&mut RawPeer, ActorId, NodeId) + Clone + Send + 'static) {
-    let server = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let server = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").start().await.unwrap();
     let victim = server.spawn(Victim);
     let before = Heap::now().bytes;
     let attack = |number| {

@@ -94,7 +94,7 @@ async fn when_both_dial_at_once_one_session_survives_and_no_call_fails() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn when_both_dial_at_once_over_tcp_no_call_fails() {
     for _ in 0..30 {
-        let start = || Node::builder().listen("tcp://127.0.0.1:0").start();
+        let start = || Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").start();
         let a = start().await.unwrap();
         let b = start().await.unwrap();
         let at_a = a.spawn(Worker::default());
@@ -331,6 +331,7 @@ async fn a_node_is_reached_at_any_of_its_addresses() {
     let stranger = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
     let closed = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let actor = server.spawn(Worker::default());
+    crate::support::expose(&actor);
     client.introduce(server.id(), &[format!("tcp://{closed}").parse().unwrap(), stranger.address().clone()]);
     client.introduce(server.id(), server.addresses());
     let remote: ActorRef<Worker> = client.resolve(actor.id()).unwrap();
@@ -387,6 +388,7 @@ async fn a_connection_beyond_the_limit_is_refused_and_the_next_one_taken_when_th
     assert!(error.to_string().contains("too many connections"), "{error}");
     // The server may dial a node that it has refused.
     let there = third.spawn(Worker::default());
+    crate::support::expose(&there);
     server.introduce(third.id(), third.addresses());
     let remote: ActorRef<Worker> = server.resolve(there.id()).unwrap();
     remote.seen().await.unwrap();

@@ -13,7 +13,7 @@ struct OverMemory {
 
 impl OverMemory {
     async fn node(&self, name: &str) -> Node {
-        let builder = Node::builder().name(name).transport(self.memory.clone());
+        let builder = Node::builder().trust(|_| true).name(name).transport(self.memory.clone());
         builder.listen(format!("mem://{name}")).start().await.expect("the name is free")
     }
 }
@@ -39,7 +39,13 @@ impl SystemUnderTest for OverMemory {
     }
 
     async fn stranger(&self) -> Node {
-        Node::builder().name("stranger").transport(self.memory.clone()).start().await.expect("it needs no address")
+        Node::builder()
+            .trust(|_| true)
+            .name("stranger")
+            .transport(self.memory.clone())
+            .start()
+            .await
+            .expect("it needs no address")
     }
 
     fn cause(error: &SystemError) -> Option<SystemError> {

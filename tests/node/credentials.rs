@@ -122,7 +122,7 @@ async fn each_call_is_checked_by_the_credential_of_its_own_reference() {
 
 #[tokio::test]
 async fn no_message_stream_protocol_or_operation_gets_around_the_hook() {
-    let server = serve(guarded().0, "mem://?").await;
+    let server = serve(guarded().0.trust(|_| true), "mem://?").await;
     let (_client, shop) = client_of(&server).await;
     let mine = ActorRef::with_credential(&shop, "token of me");
     assert_refused(system(ActorRef::<dyn Till>::from(&shop).open().await), "log in first");
@@ -140,7 +140,7 @@ async fn no_message_stream_protocol_or_operation_gets_around_the_hook() {
 
 #[tokio::test]
 async fn a_credential_reaches_neither_a_callback_nor_the_receiver_of_its_reference() {
-    let server = serve(guarded().0, "mem://?").await;
+    let server = serve(guarded().0.trust(|_| true), "mem://?").await;
     let (builder, asked) = guarded();
     let third = serve(builder, "mem://?").await;
     let (client, shop) = client_of(&server).await;
@@ -180,7 +180,7 @@ async fn a_long_credential_passes_and_one_beyond_the_limit_names_it() {
 #[tokio::test(start_paused = true)]
 async fn a_credential_stands_at_the_front_of_the_chain() {
     let memory = MemoryTransport::new();
-    let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
+    let node = Node::builder().trust(|_| true).transport(memory.clone()).listen("mem://node").start().await.unwrap();
     let mut peer = RawPeer::connect(&memory as &dyn Transport, node.address()).await.unwrap();
     peer.dial(HelloConfig::new(NodeId::from_bits(7), Limits::default())).await.unwrap();
     let shop = ActorRef::<Shop>::remote(&node, ActorId::new(NodeId::from_bits(7), 1));
@@ -226,7 +226,7 @@ mod later {
 #[tokio::test(start_paused = true)]
 async fn a_refused_caller_learns_nothing_of_methods_signatures_or_actors() {
     let (builder, asked) = guarded();
-    let server = serve(builder, "mem://?").await;
+    let server = serve(builder.trust(|_| true), "mem://?").await;
     let (client, shop) = client_of(&server).await;
     let closed = server.spawn_with(Shop, SpawnOptions::new().local_only());
     let later = |id| ActorRef::<later::Shop>::remote(&client, id);
@@ -258,7 +258,7 @@ async fn a_refused_peer_gets_no_schema_and_the_same_answer_for_what_does_not_exi
     let hooks = [(guarded().0, ": log in first"), (Node::builder().authorize(|_, _| false), "")];
     for (builder, reason) in hooks {
         let memory = MemoryTransport::new();
-        let server = builder.transport(memory.clone()).listen("mem://node").start().await.unwrap();
+        let server = builder.trust(|_| true).transport(memory.clone()).listen("mem://node").start().await.unwrap();
         let shop = server.spawn(Shop);
         let mut peer = RawPeer::connect(&memory as &dyn Transport, server.address()).await.unwrap();
         peer.dial(HelloConfig::new(NodeId::from_bits(7), Limits::default())).await.unwrap();

@@ -14,7 +14,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::support::{TRANSPORTS, Worker, now, pair, until_in_time};
+use crate::support::{TRANSPORTS, Worker, now, trusting_pair, until_in_time};
 
 const FLUSH: Duration = Duration::from_millis(20);
 const SECOND: Duration = Duration::from_secs(1);
@@ -383,7 +383,7 @@ async fn is_stopping_is_true_in_the_method_that_has_begun_the_shutdown() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn watchers_and_linked_actors_see_an_orderly_shutdown_as_a_stop() {
     for listen in TRANSPORTS.into_iter().cycle().take(20) {
-        let (server, client) = pair(listen).await;
+        let (server, client) = trusting_pair(listen).await;
         client.connect(server.address()).await.unwrap();
         let disk = Disk::default();
         let plain = server.spawn(Worker::default());

@@ -68,7 +68,7 @@ struct New {
 #[tokio::test]
 async fn calls_that_do_not_match_the_callees_methods_fail_immediately() {
     for listen in TRANSPORTS {
-        let (server, client) = pair(listen).await;
+        let (server, client) = support::trusting_pair(listen).await;
         let actor = server.spawn(theirs::Mismatched);
         client.introduce(server.id(), server.addresses());
         let remote: ActorRef<ours::Mismatched> = client.resolve(actor.id()).unwrap();
@@ -104,6 +104,7 @@ async fn calls_that_do_not_match_the_callees_methods_fail_immediately() {
 async fn a_struct_whose_fields_changed_is_refused_even_if_its_bytes_fit() {
     let (server, client) = pair("tcp://127.0.0.1:0").await;
     let actor = server.spawn(theirs::Mismatched);
+    crate::support::expose(&actor);
     client.introduce(server.id(), server.addresses());
     let remote: ActorRef<ours::Mismatched> = client.resolve(actor.id()).unwrap();
     // Zero could be read as the length of an empty string.
@@ -226,6 +227,7 @@ async fn codecs_that_fail_or_panic_fail_their_own_call_only() {
         let (server, client) = pair(listen).await;
         let spawn = || {
             let actor = server.spawn(OddJobs);
+            crate::support::expose(&actor);
             client.introduce(server.id(), server.addresses());
             (client.resolve::<OddJobs>(actor.id()).unwrap(), actor)
         };

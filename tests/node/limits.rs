@@ -68,7 +68,9 @@ async fn a_value_that_takes_more_heap_than_the_node_allows_is_refused() {
     let wide = network.node().await;
     let narrow = network.node_with(|builder| builder.limits(limits)).await;
     let at_narrow = narrow.spawn(Mirror);
+    crate::support::expose(&at_narrow);
     let at_wide = wide.spawn(Mirror);
+    crate::support::expose(&at_wide);
     wide.introduce(narrow.id(), narrow.addresses());
     let to_narrow: ActorRef<Mirror> = wide.resolve(at_narrow.id()).unwrap();
     narrow.introduce(wide.id(), wide.addresses());

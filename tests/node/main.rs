@@ -61,5 +61,6 @@ mod starts;
 mod stream_sources;
 mod streams;
 mod surface;
+mod trust;
 mod upgrades;
 mod watching;

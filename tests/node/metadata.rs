@@ -87,6 +87,7 @@ async fn metadata_travels_between_nodes() {
     let (server, client) = pair("tcp://127.0.0.1:0").await;
     client.introduce(server.id(), server.addresses());
     let there = server.spawn(Station::default());
+    crate::support::expose(&there);
     let here = client.spawn(Station::default());
     let remote: ActorRef<Station> = client.resolve(there.id()).unwrap();
     metadata_travels(&remote, &here).await;
@@ -98,6 +99,7 @@ async fn a_call_with_too_much_metadata_does_not_run() {
     let (server, client) = pair("tcp://127.0.0.1:0").await;
     client.introduce(server.id(), server.addresses());
     let there = server.spawn(Station::default());
+    crate::support::expose(&there);
     for station in [there.clone(), client.resolve(there.id()).unwrap()] {
         let long = "x".repeat(5_000);
         let Err(CallError::System(error)) = station.tenant().metadata("tenant", &long).await else {

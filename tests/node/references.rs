@@ -12,13 +12,13 @@ use std::{
 use actor_testkit::Network;
 use bytes::Bytes;
 use distributed_actor::{ActorId, ActorRef, Node, NodeId, Outcome, SystemError, Terminated};
-use support::{TRANSPORTS, Worker, pair, place, sessions, system, until, until_in_time, worker};
+use support::{TRANSPORTS, Worker, pair, place, place_by_id, sessions, system, until, until_in_time, worker};
 use tokio::{sync::Semaphore, time::timeout};
 
 /// Over three hops, to a node that the last one has never heard of.
 #[tokio::test]
 async fn a_reference_that_was_handed_on_reaches_a_node_that_was_not_known() {
-    let listening = || Node::builder().listen("tcp://127.0.0.1:0").start();
+    let listening = || Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").start();
     let [a, b, c, d] = [listening().await, listening().await, listening().await, listening().await].map(Result::unwrap);
     let far = a.spawn(Worker::default());
     // Each knows the next one only.
@@ -72,12 +72,12 @@ impl Holder {
 #[tokio::test]
 async fn a_reference_that_comes_home_keeps_its_actor_alive() {
     for listen in TRANSPORTS {
-        let (server, client) = pair(listen).await;
+        let (server, client) = support::trusting_pair(listen).await;
         let holder = server.spawn(Holder { held: None });
         client.introduce(server.id(), server.addresses());
         let remote: ActorRef<Holder> = client.resolve(holder.id()).unwrap();
         let life = Arc::new(());
-        let (local, from_client) = place(&server, &client, Worker { life: life.clone(), ..Worker::default() }).await;
+        let (local, from_client) = place_by_id(&server, &client, Worker { life: life.clone(), ..Worker::default() });
         assert!(remote.hold(Some(from_client.clone())).await.unwrap(), "it was resolved to the actor itself");
         drop(local);
         assert_eq!(from_client.seen().await.unwrap(), Vec::<u64>::new());
@@ -94,7 +94,7 @@ async fn a_reference_that_comes_home_keeps_its_actor_alive() {
 /// Decoding does not fail because an actor has ended; the first call does.
 #[tokio::test]
 async fn a_reference_to_an_actor_that_has_ended_fails_on_its_first_call() {
-    let (server, client) = pair("tcp://127.0.0.1:0").await;
+    let (server, client) = support::trusting_pair("tcp://127.0.0.1:0").await;
     let (gone, remote) = worker(&server, &client).await;
     let (_kept, other) = worker(&server, &client).await;
     gone.stop().await;
@@ -111,7 +111,7 @@ async fn a_reference_to_an_actor_that_has_ended_fails_on_its_first_call() {
 /// Ids that were made up are harmless.
 #[tokio::test]
 async fn calls_to_forged_actor_ids_fail_without_running() {
-    let (server, client) = pair("tcp://127.0.0.1:0").await;
+    let (server, client) = support::trusting_pair("tcp://127.0.0.1:0").await;
     let (kept, remote) = worker(&server, &client).await;
     remote.seen().await.unwrap();
     for instance in [0, kept.id().instance() + 1, u64::MAX] {
@@ -177,6 +177,7 @@ async fn the_end_of_a_remote_actor_is_told_with_its_reason() {
         let ended = tokio::spawn(remote.terminated());
         tokio::task::yield_now().await;
         remote.seen().await.unwrap();
+        server.unregister(&local.id().to_string());
         drop(local);
         assert_eq!(ended.await.unwrap(), Terminated::Stopped);
 
@@ -198,7 +199,7 @@ async fn the_end_of_a_remote_actor_is_told_with_its_reason() {
 #[tokio::test]
 async fn a_remote_actor_is_stopped_after_the_method_that_runs() {
     for listen in TRANSPORTS {
-        let (server, client) = pair(listen).await;
+        let (server, client) = support::trusting_pair(listen).await;
         let gate = Arc::new(Semaphore::new(0));
         let actor = Worker::gated(&gate);
         let begun = actor.begun.clone();
@@ -294,8 +295,8 @@ async fn names_are_unique_on_a_node_until_their_actor_ends() {
 
 #[tokio::test]
 async fn a_retained_actor_lives_until_the_node_releases_it() {
-    let (server, client) = pair("mem://?").await;
-    let (local, remote) = worker(&server, &client).await;
+    let (server, client) = support::trusting_pair("mem://?").await;
+    let (local, remote) = place_by_id(&server, &client, Worker::default());
     server.retain(&local).unwrap();
     let weak = local.downgrade();
     drop(local);

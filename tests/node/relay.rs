@@ -62,13 +62,13 @@ struct Scene {
 }
 
 async fn scene(listen: &str, worker: Worker) -> Scene {
-    let hub = Node::builder().listen(listen).start().await.unwrap();
+    let hub = Node::builder().trust(|_| true).listen(listen).start().await.unwrap();
     scene_at(hub, worker).await
 }
 
 async fn scene_at(hub: Node, worker: Worker) -> Scene {
-    let host = Node::builder().start().await.unwrap();
-    let guest = Node::builder().start().await.unwrap();
+    let host = Node::builder().trust(|_| true).start().await.unwrap();
+    let guest = Node::builder().trust(|_| true).start().await.unwrap();
     board(&hub);
     let local = host.spawn(worker);
     board_at(&host, &hub).await.put(local.clone()).await.unwrap();
@@ -163,7 +163,7 @@ async fn a_relay_passes_on_only_what_its_hook_allows() {
     let hook = |_: &distributed_actor::security::PeerIdentity, method: &distributed_actor::system::MethodInfo| {
         method.name() != "distributed_actor::Node::relay"
     };
-    let hub = Node::builder().listen("mem://?").authorize(hook).start().await.unwrap();
+    let hub = Node::builder().trust(|_| true).listen("mem://?").authorize(hook).start().await.unwrap();
     let scene = scene_at(hub, Worker::default()).await;
     let refused = system(scene.remote.halve(2).await);
     assert!(matches!(refused, SystemError::Unauthorized { .. }), "{refused:?}");
@@ -172,9 +172,9 @@ async fn a_relay_passes_on_only_what_its_hook_allows() {
 
 #[tokio::test]
 async fn a_node_that_has_passed_no_reference_on_is_not_reached_through_others() {
-    let hub = Node::builder().listen("mem://?").start().await.unwrap();
-    let host = Node::builder().start().await.unwrap();
-    let guest = Node::builder().start().await.unwrap();
+    let hub = Node::builder().trust(|_| true).listen("mem://?").start().await.unwrap();
+    let host = Node::builder().trust(|_| true).start().await.unwrap();
+    let guest = Node::builder().trust(|_| true).start().await.unwrap();
     let local = host.spawn(Worker::default());
     host.connect(hub.address()).await.unwrap();
     guest.connect(hub.address()).await.unwrap();
@@ -188,9 +188,9 @@ async fn a_node_that_has_passed_no_reference_on_is_not_reached_through_others() 
 #[tokio::test]
 async fn a_call_goes_over_two_relays() {
     let shared = MemoryTransport::new();
-    let apart = || Node::builder().transport(MemoryTransport::new());
-    let first = Node::builder().transport(shared.clone()).start().await.unwrap();
-    let second = Node::builder().transport(shared).listen("mem://second").start().await.unwrap();
+    let apart = || Node::builder().trust(|_| true).transport(MemoryTransport::new());
+    let first = Node::builder().trust(|_| true).transport(shared.clone()).start().await.unwrap();
+    let second = Node::builder().trust(|_| true).transport(shared).listen("mem://second").start().await.unwrap();
     let third = apart().listen("tcp://127.0.0.1:0").start().await.unwrap();
     let fourth = apart().start().await.unwrap();
     board(&second);
@@ -209,10 +209,10 @@ async fn a_call_goes_over_two_relays() {
 
 #[tokio::test]
 async fn relays_that_point_at_each_other_end_the_search() {
-    let [a, b] = [0; 2].map(|_| Node::builder().listen("mem://?").start());
+    let [a, b] = [0; 2].map(|_| Node::builder().trust(|_| true).listen("mem://?").start());
     let a = a.await.unwrap();
     let b = b.await.unwrap();
-    let guest = Node::builder().start().await.unwrap();
+    let guest = Node::builder().trust(|_| true).start().await.unwrap();
     let nobody = NodeId::from_bits(7);
     let through = |node: &Node| [format!("relay://{}", node.id()).parse().unwrap()];
     a.connect(b.address()).await.unwrap();

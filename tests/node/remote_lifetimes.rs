@@ -89,7 +89,7 @@ impl Session {
 async fn door(server: &Node, client: &Node) -> (ActorRef<Door>, Arc<()>) {
     let life = Arc::new(());
     let door = server.spawn(Door { life: life.clone() });
-    server.retain(&door).unwrap();
+    server.register("door", &door).unwrap();
     client.introduce(server.id(), server.addresses());
     (client.resolve(door.id()).unwrap(), life)
 }
@@ -115,7 +115,7 @@ async fn a_session_that_a_method_has_spawned_lives_until_the_client_drops_its_la
 
 #[tokio::test]
 async fn a_child_outlives_its_parent_while_a_client_holds_a_reference_to_it() {
-    let (server, client) = pair("mem://?").await;
+    let (server, client) = support::trusting_pair("mem://?").await;
     let (door, life) = door(&server, &client).await;
     let session = door.login_as_child("Ada".into()).await.unwrap();
     door.stop().await;
@@ -266,7 +266,7 @@ async fn a_session_whose_reference_was_never_taken_ends_within_two_minutes() {
     assert_eq!(Arc::strong_count(&life), NO_SESSION);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_peer_holds_references_to_as_many_actors_as_it_may() {
     let mut limits = Limits::default();
     limits.references_per_peer_max = 3;
@@ -280,15 +280,17 @@ async fn a_peer_holds_references_to_as_many_actors_as_it_may() {
     assert!(matches!(refused, SystemError::BadReply { .. }), "{refused:?}");
     assert!(refused.to_string().contains("references to 3 actors"), "{refused}");
     // The refused session ends on the server, which may be after its caller has got the error.
-    until(|| Arc::strong_count(&life) == NO_SESSION + 3).await;
+    until_in_time(|| Arc::strong_count(&life) == NO_SESSION + 3).await;
     sessions.pop();
-    until(|| Arc::strong_count(&life) == NO_SESSION + 2).await;
+    until_in_time(|| Arc::strong_count(&life) == NO_SESSION + 2).await;
+    // A guest's loan counts until the guest has confirmed its release.
+    tokio::time::sleep(Duration::from_secs(1)).await;
     door.login("Bob".into()).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_call_of_an_actor_that_ended_without_references_says_so() {
-    let (server, client) = pair("mem://?").await;
+    let (server, client) = support::trusting_pair("mem://?").await;
     let (door, _) = door(&server, &client).await;
     door.login("Ada".into()).await.unwrap();
     let session = server.spawn(Session { user: "Bob".into(), _life: Arc::default() });

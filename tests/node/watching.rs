@@ -297,7 +297,7 @@ async fn one_run(seed: u64) {
     let mut watches = Vec::new();
     let mut calls = Vec::new();
     for number in 0..8 {
-        let (local, remote) = support::worker(&a, &b).await;
+        let (local, remote) = support::place_by_id(&a, &b, Worker::default());
         for _ in 0..=random.below(2) {
             let watch = remote.terminated();
             let id = number;

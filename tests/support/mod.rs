@@ -12,7 +12,7 @@ use std::{
 
 use bytes::Bytes;
 use distributed_actor::{
-    ActorRef, CallError, Context, Limits, Node, Outcome, SystemError, distributed_actor, error::Never,
+    ActorRef, CallError, Context, Limits, Node, Outcome, SystemError, distributed_actor, error::Never, system::Callable,
 };
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
@@ -164,13 +164,32 @@ pub async fn pair_with(listen: &str, limits: Limits) -> (Node, Node) {
     (server, client)
 }
 
+/// Starts a node that listens and one that does not. They trust all peers.
+pub async fn trusting_pair(listen: &str) -> (Node, Node) {
+    let server = Node::builder().trust(|_| true).listen(listen).start().await.unwrap();
+    let client = Node::builder().trust(|_| true).start().await.unwrap();
+    (server, client)
+}
+
+/// Registers a local actor, so that guests may call it by its id. That keeps it alive.
+pub fn expose<A: Callable<System = Node> + ?Sized>(actor: &ActorRef<A>) {
+    actor.system().register(actor.id().to_string(), actor).unwrap();
+}
+
 /// A worker on `server` and the client's reference to it.
 pub async fn worker(server: &Node, client: &Node) -> (ActorRef<Worker>, ActorRef<Worker>) {
     place(server, client, Worker::default()).await
 }
 
-/// Spawns this worker on `server`, and returns the client's reference to it.
+/// Spawns and registers this worker on `server`, and returns the client's reference to it.
 pub async fn place(server: &Node, client: &Node, worker: Worker) -> (ActorRef<Worker>, ActorRef<Worker>) {
+    let (local, remote) = place_by_id(server, client, worker);
+    expose(&local);
+    (local, remote)
+}
+
+/// Spawns a worker that only its local reference keeps alive. The server has to trust the client.
+pub fn place_by_id(server: &Node, client: &Node, worker: Worker) -> (ActorRef<Worker>, ActorRef<Worker>) {
     let local = server.spawn(worker);
     client.introduce(server.id(), server.addresses());
     let remote = client.resolve(local.id()).unwrap();

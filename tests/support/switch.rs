@@ -89,7 +89,16 @@ impl Switch {
 
     /// Starts a node with a worker under the name `worker`.
     pub(crate) async fn server(&self, address: &str) -> (Node, ActorRef<Worker>) {
-        let node = self.builder().listen(address).start().await.unwrap();
+        Self::serve(self.builder().listen(address)).await
+    }
+
+    /// Starts such a node, which trusts all peers.
+    pub(crate) async fn trusting_server(&self, address: &str) -> (Node, ActorRef<Worker>) {
+        Self::serve(self.builder().trust(|_| true).listen(address)).await
+    }
+
+    async fn serve(builder: NodeBuilder) -> (Node, ActorRef<Worker>) {
+        let node = builder.start().await.unwrap();
         let worker = node.spawn(Worker::default());
         node.register("worker", &worker).unwrap();
         (node, worker)

@@ -98,7 +98,7 @@ fn peer_command() -> Command {
 }
 
 async fn serve() -> Node {
-    let node = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let node = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").start().await.unwrap();
     node.register("host", &node.spawn(Host)).unwrap();
     node
 }

@@ -86,8 +86,9 @@ async fn a_remote_actor_lives_until_the_last_clone_of_its_reference_is_dropped()
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_remote_actor_calls_back_and_reaches_other_remote_actors() {
-    let (one, other) =
-        tokio::join!(remote(Tally::default()), remote_with(Tally::default(), |node| node.provide(10u64)));
+    let one = remote_with(Tally::default(), |node| node.trust(|_| true));
+    let other = remote_with(Tally::default(), |node| node.trust(|_| true).provide(10u64));
+    let (one, other) = tokio::join!(one, other);
     let here = one.system().spawn(Tally::default());
     assert_eq!(one.add_to(here, Duration::ZERO).await, Ok(1));
     assert_eq!(one.add_to(other.clone(), Duration::ZERO).await, Ok(11));
@@ -126,6 +127,7 @@ async fn calls_to_a_dropped_node_in_memory_say_so() {
         let server = Node::builder().listen("mem://?").start().await.unwrap();
         let client = Node::builder().start().await.unwrap();
         let local = server.spawn(Tally::default());
+        server.register("tally", &local).unwrap();
         client.introduce(server.id(), server.addresses());
         let tally: ActorRef<Tally> = client.resolve(local.id()).unwrap();
         if is_connected {

@@ -35,6 +35,7 @@ async fn node() -> (Node, MemoryTransport) {
 async fn a_raw_peer_calls_an_actor_by_hand() {
     let (node, memory) = node().await;
     let adder = node.spawn(Adder);
+    node.register("adder", &adder).unwrap();
     let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
     let agreed = peer.dial(hello(1)).await.unwrap();
     assert_eq!(agreed.peer().node, node.id());

@@ -80,7 +80,8 @@ impl Scene {
                 before(info);
             }));
         });
-        let server = Node::builder().listen("tcp://127.0.0.1:0").limits(limits).start().await.unwrap();
+        // Only the operations of a trusted peer reach their decoders.
+        let server = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").limits(limits).start().await.unwrap();
         let victim = server.spawn(Victim);
         let worker = server.spawn(Worker::default());
         server.register("worker", &worker).unwrap();

@@ -372,6 +372,7 @@ fn on_one_worker_a_call_within_block_in_place_runs_at_once() {
         run(1, 512, async move {
             let node = node().await;
             let other = node.spawn(Workshop::default());
+            node.register("other", &other).unwrap();
             let server =
                 if is_cloned { node.spawn_cloned(Workshop::default()) } else { node.spawn(Workshop::default()) };
             let (_client, service) = client_of(&node, &server).await;

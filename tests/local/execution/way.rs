@@ -130,7 +130,8 @@ impl Stage {
         let [runtime, of_client] = [workers, 1].map(|workers| {
             Builder::new_multi_thread().worker_threads(workers).thread_stack_size(STACK).enable_all().build().unwrap()
         });
-        let builder = routes::builder(route).listen("mem://?").call_timeout(LONG);
+        // The client calls the probes by their ids, so that each ends with its scene.
+        let builder = routes::builder(route).trust(|_| true).listen("mem://?").call_timeout(LONG);
         let node = runtime.block_on(builder.start()).unwrap();
         let client = of_client.block_on(Node::builder().call_timeout(LONG).start()).unwrap();
         client.introduce(node.id(), node.addresses());

@@ -14,7 +14,7 @@ use super::{
 /// The surface's program, over TCP.
 #[tokio::test]
 async fn an_actor_is_started_on_another_node_and_called_there() {
-    let server = Node::builder().name("node1").listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let server = Node::builder().trust(|_| true).name("node1").listen("tcp://127.0.0.1:0").start().await.unwrap();
     let client = Node::builder().name("node0").start().await.unwrap();
     let peer = client.connect(server.address()).await.unwrap();
     let worker = client.spawn_on(peer, PingWorker::spawn_create("Alice".into())).await.unwrap();
@@ -131,7 +131,7 @@ async fn generic_code_starts_actors_by_the_trait_alone() {
 /// A constructor that is not known to be short does not run on the task that reads calls.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_constructor_that_computes_for_long_holds_up_no_call() {
-    let server = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let server = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").start().await.unwrap();
     let client = Node::builder().start().await.unwrap();
     let peer = client.connect(server.address()).await.unwrap();
     let worker = client.spawn_on(peer, PingWorker::spawn_create("other".into())).await.unwrap();

@@ -87,7 +87,11 @@ async fn many_references_are_released_in_short_messages() {
 
 #[tokio::test(start_paused = true)]
 async fn a_message_that_fits_passes_a_relay() {
-    let (depot, [server, client]) = depot(4096).await;
+    let builder = || Node::builder().trust(|_| true).limits(limits(|it| it.message_length_max = 4096));
+    let server = builder().listen("mem://?").start().await.unwrap();
+    let client = builder().start().await.unwrap();
+    server.register("depot", &server.spawn(Depot::default())).unwrap();
+    let depot: ActorRef<Depot> = client.lookup(server.address(), "depot").await.unwrap();
     depot.keep(client.spawn(Worker::default())).await.unwrap();
     let other = Node::builder().start().await.unwrap();
     let depot: ActorRef<Depot> = other.lookup(server.address(), "depot").await.unwrap();

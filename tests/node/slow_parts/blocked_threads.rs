@@ -66,7 +66,7 @@ async fn an_async_fn_that_blocks_holds_up_no_other_actor_and_is_cancelled_afterw
 
 #[tokio::test]
 async fn a_constructor_that_blocks_holds_up_no_other_actor() {
-    let scene = Scene::new(|builder| builder).await;
+    let scene = Scene::new(|builder| builder.trust(|_| true)).await;
     let spawn = |blocks| scene.client.spawn_on(scene.server.id(), Part::spawn_create(blocks).timeout(LONG));
     prove_short(&CONSTRUCTOR, || spawn(false)).await;
     let (spawned, ()) = tokio::join!(spawn(true), scene.others_go_on(&CONSTRUCTOR));
@@ -75,7 +75,7 @@ async fn a_constructor_that_blocks_holds_up_no_other_actor() {
 
 #[tokio::test]
 async fn a_method_that_blocks_its_callers_task_holds_up_no_connection() {
-    let scene = Scene::new(|builder| builder).await;
+    let scene = Scene::new(|builder| builder.trust(|_| true)).await;
     let listener = place(&scene.client, &scene.server);
     let local = scene.slow.local.clone();
     let remote = listener.remote.clone();

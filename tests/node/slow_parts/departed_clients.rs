@@ -10,7 +10,7 @@ use crate::support::system;
 
 #[tokio::test]
 async fn clients_that_have_passed_a_reference_are_forgotten_when_they_have_left() {
-    let server = Node::builder().listen(TCP).start().await.unwrap();
+    let server = Node::builder().trust(|_| true).listen(TCP).start().await.unwrap();
     server.register("room", &server.spawn(Part::default())).unwrap();
     for round in 0..8 {
         let builder = if round % 2 == 0 { Node::builder() } else { Node::builder().listen(TCP) };
@@ -35,7 +35,7 @@ async fn clients_that_have_passed_a_reference_are_forgotten_when_they_have_left(
 
 #[tokio::test]
 async fn a_client_that_does_not_listen_is_forgotten_although_a_reference_to_it_is_kept() {
-    let (server, client) = crate::support::pair(TCP).await;
+    let (server, client) = crate::support::trusting_pair(TCP).await;
     client.connect(server.address()).await.unwrap();
     let member = client.spawn(Part::default());
     let kept: ActorRef<Part> = server.resolve(member.id()).unwrap();
@@ -49,11 +49,11 @@ async fn a_client_that_does_not_listen_is_forgotten_although_a_reference_to_it_i
 async fn a_crashed_client_that_listens_is_remembered_while_there_is_a_reference_to_it() {
     let mut limits = Limits::default();
     limits.reconnect_time_max = Duration::from_millis(50);
-    let server = Node::builder().listen(TCP).limits(limits).start().await.unwrap();
+    let server = Node::builder().trust(|_| true).listen(TCP).limits(limits).start().await.unwrap();
     let room = server.spawn(Part::default());
     server.register("room", &room).unwrap();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let client = runtime.spawn(Node::builder().listen(TCP).start()).await.unwrap().unwrap();
+    let client = runtime.spawn(Node::builder().trust(|_| true).listen(TCP).start()).await.unwrap().unwrap();
     let remote = client.lookup::<Part>(server.address(), "room").await.unwrap();
     remote.keep(Some(client.spawn(Part::default()))).await.unwrap();
     let lost = server.watch_node(client.id());

@@ -105,7 +105,8 @@ fn a_local_call_keeps_its_deadline_while_all_workers_are_blocked() {
 fn the_methods_of_a_node_work_on_a_thread_without_a_runtime() {
     in_time(|| {
         let runtime = with_workers();
-        let [server, other, client] = [(); 3].map(|()| runtime.block_on(Node::builder().listen(TCP).start()).unwrap());
+        let [server, other, client] =
+            [(); 3].map(|()| runtime.block_on(Node::builder().trust(|_| true).listen(TCP).start()).unwrap());
         let part = Part::default();
         let shared = part.shared.clone();
         server.register("part", &server.spawn(part)).unwrap();

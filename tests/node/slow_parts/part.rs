@@ -230,6 +230,7 @@ pub(super) fn place(server: &Node, client: &Node) -> Placed {
     let part = Part::default();
     let shared = part.shared.clone();
     let local = server.spawn(part);
+    crate::support::expose(&local);
     client.introduce(server.id(), server.addresses());
     Placed { remote: client.resolve(local.id()).unwrap(), local, shared }
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use distributed_actor::{Limits, Node, Outcome, SystemError};
 
 use super::part::{Placed, TCP, eventually, place};
-use crate::support::{pair, pair_with};
+use crate::support::{pair, pair_with, trusting_pair};
 
 async fn stuck(server: &Node, client: &Node) -> Placed {
     let part = place(server, client);
@@ -26,7 +26,7 @@ fn waiting(node: &Node) -> usize {
 
 #[tokio::test]
 async fn a_healthy_subscriber_gets_all_lines_beside_a_stuck_one_which_gets_them_later() {
-    let (server, client) = pair(TCP).await;
+    let (server, client) = trusting_pair(TCP).await;
     let room = place(&server, &client);
     room.remote.work(false).await.unwrap();
     let stuck = stuck(&client, &server).await;
@@ -142,6 +142,7 @@ async fn casts_that_wait_keep_their_actor_alive() {
     let remote = client.lookup::<super::part::Part>(server.address(), "part").await.unwrap();
     (0..100).for_each(|number| remote.line(number, Bytes::new()).send().unwrap());
     server.unregister("part");
+    server.unregister(&local.id().to_string());
     drop((local, remote));
     // Longer than a node collects dropped references.
     tokio::time::sleep(Duration::from_millis(100)).await;

@@ -187,7 +187,7 @@ async fn simulate(kind: Kind, seed: u64) {
     let time_max = Duration::from_millis(1) + latency * 10_000;
     let lines = Lines::new(kind, latency, random.fork());
     let limits = limits(&mut random);
-    let builder = || Node::builder().transport(lines.clone()).limits(limits.clone());
+    let builder = || Node::builder().trust(|_| true).transport(lines.clone()).limits(limits.clone());
     let server = builder().listen("line://server").start().await.unwrap();
     let client = builder().start().await.unwrap();
     for _ in 0..3 {

@@ -31,7 +31,7 @@ mod on_nodes {
 
     async fn pair() -> (System, System) {
         let memory = MemoryTransport::default();
-        let start = |address| System::builder().transport(memory.clone()).listen(address).start();
+        let start = |address| System::builder().trust(|_| true).transport(memory.clone()).listen(address).start();
         let near = start("mem://near").await.unwrap();
         let far = start("mem://far").await.unwrap();
         far.connect(near.address()).await.unwrap();

@@ -124,6 +124,7 @@ mod after {
 async fn a_method_changes_between_owned_and_borrowed_types_in_a_rolling_upgrade() {
     let ([server, client], [old, _]) = here_and_there(before::Greeter).await;
     let new = server.spawn(after::Greeter);
+    server.register("new", &new).unwrap();
     let old_as_new = client.resolve::<after::Greeter>(old.id()).unwrap();
     assert_eq!(old_as_new.hello(&["Ada"]).await.unwrap(), "Ada");
     assert_eq!(old_as_new.hello(&[]).await, Err(CallError::Actor("nobody before".into())));

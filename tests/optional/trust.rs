@@ -1,0 +1,220 @@
+//! Trust with certificates, secrets, entities, clusters and variables. `tests/node/trust/` has the rest.
+
+#[path = "../node/trust/table.rs"]
+mod table;
+
+use std::time::Duration;
+
+use actor_testkit::Network;
+use distributed_actor::{
+    ActorRef, MemoryStore, Node, NodeBuilder, SystemError, distributed_actor,
+    security::{DevelopmentCa, Tls, named},
+};
+use futures::TryStreamExt;
+use serde::{Deserialize, Serialize};
+use tracing::Level;
+use transport_tls::TlsTransport;
+
+use self::table::{Desk, Office, Owner, Path, Right, Scene, Way, check_table, plain_ways, settings};
+use crate::log::Log;
+
+const SECRET: [u8; 32] = [7; 32];
+
+fn with_secret() -> Way {
+    Way { all: |builder| builder.shared_secret(SECRET), ..Way::new("shared secret", Path::Listener) }
+}
+
+fn over_tls(name: &'static str, server: Tls, client: Tls) -> Way {
+    Way {
+        server: Box::new(move |builder| {
+            builder.transport(TlsTransport::new(server.clone())).listen("tls://127.0.0.1:0")
+        }),
+        client: Box::new(move |builder| builder.transport(TlsTransport::new(client.clone()))),
+        ..Way::new(name, Path::Listener)
+    }
+}
+
+fn tls_ways() -> Vec<Way> {
+    let ca = DevelopmentCa::new().unwrap();
+    let open = ca.tls("server").unwrap().allow_anonymous().unwrap();
+    let anonymous = Tls::client(ca.trust().unwrap()).unwrap();
+    vec![
+        over_tls("certificate", ca.tls("server").unwrap(), ca.tls("client").unwrap()),
+        Way { is_only_for_guests: true, ..over_tls("anonymous", open.clone(), anonymous.clone()) },
+        Way { all: with_secret().all, ..over_tls("anonymous with the secret", open, anonymous) },
+    ]
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_shared_secret_lets_a_peer_in_and_only_trust_gives_it_more_than_calls() {
+    check_table(&[with_secret()], &Right::ALL).await;
+}
+
+#[tokio::test]
+async fn a_certificate_lets_a_peer_in_and_an_anonymous_peer_is_never_trusted() {
+    // Sockets need the real clock.
+    let rights: Vec<_> = Right::ALL.into_iter().filter(|right| *right != Right::Hold).collect();
+    check_table(&tls_ways(), &rights).await;
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Vault(u32);
+
+#[distributed_actor]
+impl Vault {
+    #[distributed]
+    fn deposit(&mut self) -> u32 {
+        self.0 += 1;
+        self.0
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_trusted_peer_calls_and_operates_entities_for_each_way_of_connecting() {
+    check_entities(plain_ways().into_iter().chain([with_secret()]), &[Owner::Server, Owner::Client]).await;
+}
+
+#[tokio::test]
+async fn only_a_trusted_peer_calls_and_operates_entities_over_tls() {
+    check_entities(tls_ways().into_iter(), &[Owner::Server]).await;
+}
+
+async fn check_entities(ways: impl Iterator<Item = Way>, sides: &[Owner]) {
+    let mut wrong = Vec::new();
+    for way in ways {
+        for (side, trust) in settings().filter(|(side, _)| sides.contains(side)) {
+            let scene = Scene::connect(&way, side, trust, |node| node.entities::<Vault>(MemoryStore::new())).await;
+            let owner = &scene.owner.node;
+            let peer = &scene.peer.node;
+            // A relayed connection is made by its first call.
+            drop(scene.desk.bump().await);
+            let vault = owner.entity::<Vault>("a");
+            vault.deposit().await.unwrap();
+            let state = owner.export_entity::<Vault>("a").await.unwrap().unwrap();
+            let keys: Result<Vec<_>, _> = peer.entity_keys::<Vault>("").try_collect().await;
+            let granted = [
+                keys.is_ok_and(|keys| keys == ["a"]),
+                peer.entity::<Vault>("a").deposit().await.is_ok(),
+                peer.export_entity::<Vault>("a").await.is_ok(),
+                peer.import_entity::<Vault>("b", &state).await.is_ok(),
+                peer.delete_entity::<Vault>("a").await.is_ok(),
+            ];
+            // A node does not look for entities at its guests.
+            let is_expected = way.is_trusted(side, trust) && !(side == Owner::Client && way.is_only_for_guests);
+            if granted != [is_expected; 5] {
+                wrong.push(format!("{}, on the {side:?}, trust {trust:?}: {granted:?}", way.name));
+            } else {
+                assert_eq!(vault.deposit().await, Ok(if is_expected { 1 } else { 2 }));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+async fn is_believed(desk: &ActorRef<Desk>) -> bool {
+    desk.user().metadata("user", "anna").await.unwrap().is_some()
+}
+
+/// Returns `true` if the server trusts a client that has these certificates, and claims to be `admin` if it has none.
+async fn trusts(server: &Office, tls: Tls, claimed_name: &str) -> bool {
+    let client = Office::start(Node::builder().name(claimed_name).transport(TlsTransport::new(tls))).await;
+    is_believed(&client.visit(server).await).await
+}
+
+#[tokio::test]
+async fn names_from_the_builder_or_the_variable_count_only_if_a_certificate_proves_them() {
+    let ca = DevelopmentCa::new().unwrap();
+    let builder = || {
+        let tls = ca.tls("server").unwrap().allow_anonymous().unwrap();
+        Node::builder().transport(TlsTransport::new(tls)).listen("tls://127.0.0.1:0")
+    };
+    let by_variable = builder().from_vars("SHOP", [("SHOP_TRUST", "*.orders.internal, admin")]).unwrap();
+    for builder in [builder().trust(named(["*.orders.internal", "admin"])), by_variable] {
+        let server = Office::start(builder).await;
+        for (name, is_named) in
+            [("admin", true), ("a.orders.internal", true), ("a.b.orders.internal", false), ("orders.internal", false)]
+        {
+            assert_eq!(trusts(&server, ca.tls(name).unwrap(), name).await, is_named, "{name}");
+        }
+        assert!(!trusts(&server, Tls::client(ca.trust().unwrap()).unwrap(), "admin").await);
+        let plain = Office::start(Node::builder().name("admin")).await;
+        assert!(!is_believed(&plain.visit_over(&server, |accept| accept).await).await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_variable_trusts_all_peers_or_those_with_the_secret_and_replaces_the_hook() {
+    for (value, has_secret) in [("all", false), ("ALL", true), ("secret", true)] {
+        let base = || if has_secret { Node::builder().shared_secret(SECRET) } else { Node::builder() };
+        let server = base().listen("mem://?").trust(|_| false).from_vars("SHOP", [("SHOP_TRUST", value)]).unwrap();
+        let server = Office::start(server).await;
+        let client = Office::start(base()).await;
+        assert!(is_believed(&client.visit(&server).await).await, "{value}");
+    }
+}
+
+#[test]
+fn a_value_of_the_variable_that_can_match_no_peer_is_an_error() {
+    for (value, hint) in [
+        ("secret", "SHOP_SECRET_FILE"),
+        ("admin", "SHOP_TLS_CA"),
+        ("true", "`all`"),
+        ("*", "`all`"),
+        ("admin shop", "commas"),
+        ("admin;shop", "commas"),
+    ] {
+        let error = Node::builder().from_vars("SHOP", [("SHOP_TRUST", value)]).unwrap_err().to_string();
+        assert!(error.contains("SHOP_TRUST") && error.contains(hint), "{value}: {error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_does_not_join_a_cluster_without_trust() {
+    let from = |variable| Node::builder().from_vars("SHOP", [("SHOP_LISTEN", "mem://?"), variable]).unwrap();
+    for builder in [
+        Node::builder().listen("mem://?").join(["mem://first"]),
+        Node::builder().listen("mem://?").join([""; 0]),
+        from(("SHOP_JOIN", "mem://first")),
+    ] {
+        let error = builder.start().await.unwrap_err();
+        assert!(matches!(&error, SystemError::Unauthorized { why } if why.contains("NodeBuilder::trust")), "{error}");
+    }
+}
+
+async fn joins(first: NodeBuilder) -> bool {
+    let first = first.start().await.unwrap();
+    let second = Node::builder().listen("mem://?").trust(|_| true).join([first.address()]).start().await.unwrap();
+    second.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(30)).await.is_ok()
+}
+
+#[tokio::test(start_paused = true)]
+async fn variables_found_a_cluster_only_with_trust() {
+    let listen = ("SHOP_LISTEN", "mem://?");
+    assert!(!joins(Node::builder().from_vars("SHOP", [listen]).unwrap()).await);
+    assert!(joins(Node::builder().from_vars("SHOP", [listen, ("SHOP_TRUST", "all")]).unwrap()).await);
+    assert!(joins(Node::builder().trust(|_| true).from_vars("SHOP", [listen]).unwrap()).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_peer_joins_through_a_listener_for_guests() {
+    let first = Node::builder().listen("mem://?").guests().listen("mem://?");
+    assert!(!joins(first.trust(|_| true).join([""; 0])).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_member_is_reported_on_both_sides_whichever_lacks_trust() {
+    for first_refuses in [true, false] {
+        let (log, _guard) = Log::begin(Level::WARN);
+        let network = Network::seeded(1);
+        let first = network.node_with(|node| node.trust(move |_| !first_refuses).join([""; 0])).await;
+        let second = network.node_with(|node| node.trust(move |_| first_refuses).join([first.address()])).await;
+        let waited = second.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(30)).await;
+        let (refusing, refused) = if first_refuses { (&first, &second) } else { (&second, &first) };
+        let cure = format!("`NodeBuilder::trust` on node {}", refusing.id());
+        let error = waited.unwrap_err();
+        assert!(error.contact_failure().is_some() && error.to_string().contains(&cure), "{error}");
+        let lines = log.lines(&["refused a node as a member", &refused.id().to_string(), &cure]);
+        assert!(!lines.is_empty(), "{}", log.text());
+        assert_eq!(first.cluster().view().alive(), 1);
+    }
+}
