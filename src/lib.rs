@@ -33,323 +33,82 @@
 //! # }
 //! ```
 //!
-//! The core of this crate is that macro, the runtime that runs the actors, and the transports between nodes.
-//! [Features](#features) add the rest. This page introduces the concepts. **[The manual][manual]** teaches them step by step,
-//! and has [a page for users of actix, kameo and tarpc][coming-from].
+//! An *actor* is a struct whose methods run one at a time, so it needs no locks. An [`ActorRef`] reaches it, whether it is local or
+//! remote, and can itself be an argument or a result. A [`Node`] runs the actors of a process, and connects it to others.
+//!
+//! # A service
+//!
+//! A [cloned server](Node::spawn_cloned) runs calls at the same time. An [interceptor](intercept) checks tokens, and
+//! [`replicas`](Node::replicas) spreads a client's calls over several servers.
+//!
+//! ```
+//! use distributed_actor::{
+//!     ActorRef, Context, Node, SystemError, distributed_actor,
+//!     intercept::{Ended, Intercepted, Rejection},
+//! };
+//!
+//! // Each call gets a clone, so keep what changes in an `Arc` or a database.
+//! #[derive(Clone)]
+//! struct Shop;
+//!
+//! #[distributed_actor]
+//! impl Shop {
+//!     // If a server is lost, another one repeats the call.
+//!     #[distributed(idempotent)]
+//!     async fn greet(&self, #[ctx] ctx: &Context<Self>) -> String {
+//!         format!("Hello, {}", ctx.user().unwrap_or("stranger"))
+//!     }
+//! }
+//!
+//! async fn login(mut call: Intercepted) -> Result<Ended, Rejection> {
+//!     match call.credential() {
+//!         Some("anna's token") => call.set_user("anna"),
+//!         _ => return Err(Rejection::unauthorized("log in first")),
+//!     }
+//!     Ok(call.run().await)
+//! }
+//!
+//! async fn start_server() -> Result<Node, SystemError> {
+//!     let node = Node::builder().listen("tcp://127.0.0.1:0").intercept(login).start().await?;
+//!     node.register("shop", &node.spawn_cloned(Shop))?;
+//!     Ok(node)
+//! }
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let first = start_server().await?;
+//! let second = start_server().await?;
+//!
+//! let client = Node::builder().start().await?;
+//! let shop: ActorRef<Shop> = client.replicas([first.address(), second.address()], "shop")?;
+//! assert!(shop.greet().await.is_err());
+//!
+//! let shop = ActorRef::with_credential(&shop, "anna's token");
+//! first.shutdown().await;
+//! assert_eq!(shop.greet().await?, "Hello, anna");
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Where to go next
+//!
+//! **[The manual][manual]** teaches the library step by step, and has
+//! [a page for users of tonic, tarpc, actix and kameo][coming-from].
 //!
 #![doc = concat!("[manual]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/README.md#manual")]
 #![doc = concat!("[coming-from]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/coming-from.md")]
 //!
-//! - [Actors](#actors)
-//! - [References](#references)
-//! - [Errors and outcomes](#errors-and-outcomes)
-//! - [Deadlines and one-way messages](#deadlines-and-one-way-messages)
-//! - [Lifecycle](#lifecycle)
-//! - [Inputs and pools](#inputs-and-pools)
-//! - [Several nodes](#several-nodes)
-//! - [Testing](#testing)
-//! - [Clusters](#clusters)
-//! - [Supervision](#supervision)
-//! - [Features](#features)
-//!
-//! # Actors
-//!
-//! An actor is a struct whose methods run one at a time, so it needs no locks. Methods may be `fn` or `async fn`, with
-//! `&self` or `&mut self`. Two attributes let others call a method through a reference:
-//!
-//! | attribute | who can call the method | its arguments and result |
-//! |---|---|---|
-//! | `#[distributed]` | any node | need serde's traits |
-//! | `#[local]` | only the actor's own node | may be any `Send` values, such as sockets and channels |
-//!
-//! [`standalone::spawn`] runs an actor on the current tokio runtime. [`Node::spawn`] runs one that other processes can reach.
-//!
-//! ```
-//! # use distributed_actor::{distributed_actor, standalone};
-//! struct Counter {
-//!     value: u64,
-//! }
-//!
-//! #[distributed_actor]
-//! impl Counter {
-//!     #[distributed]
-//!     fn add(&mut self, n: u64) -> u64 {
-//!         self.value += n;
-//!         self.value
-//!     }
-//! }
-//!
-//! # #[tokio::main]
-//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let counter = standalone::spawn(Counter { value: 0 });
-//! assert_eq!(counter.add(2).await?, 2);
-//! assert_eq!(counter.add(3).await?, 5);
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! # References
-//!
-//! [`ActorRef`] is the only reference type, for local and remote actors. It can be cloned, compared, and sent as an
-//! argument or result, over any number of nodes. An actor ends when its last reference is dropped.
-//!
-//! ```
-//! # use distributed_actor::{ActorRef, distributed_actor};
-//! struct Player {
-//!     friends: Vec<ActorRef<Player>>,
-//! }
-//!
-//! #[distributed_actor]
-//! impl Player {
-//!     #[distributed]
-//!     fn befriend(&mut self, friend: ActorRef<Player>) -> Vec<ActorRef<Player>> {
-//!         self.friends.push(friend);
-//!         self.friends.clone()
-//!     }
-//! }
-//! ```
-//!
-//! # Errors and outcomes
-//!
-//! A call fails with a [`CallError`]: either the method's own error, with its type, or a [`SystemError`]. Each system
-//! error has an [`Outcome`], which tells whether the method ran.
-//!
-//! ```
-//! # use distributed_actor::{ActorRef, CallError, Outcome, distributed_actor};
-//! # use serde::{Deserialize, Serialize};
-//! #[derive(Debug, Serialize, Deserialize)]
-//! struct Refused {
-//!     missing: u64,
-//! }
-//!
-//! struct Account {
-//!     cents: u64,
-//! }
-//!
-//! #[distributed_actor]
-//! impl Account {
-//!     #[distributed]
-//!     fn withdraw(&mut self, cents: u64) -> Result<u64, Refused> {
-//!         self.cents = self.cents.checked_sub(cents).ok_or_else(|| Refused { missing: cents - self.cents })?;
-//!         Ok(self.cents)
-//!     }
-//! }
-//!
-//! async fn pay(account: &ActorRef<Account>) {
-//!     match account.withdraw(500).await {
-//!         Ok(left) => println!("{left} cents are left"),
-//!         Err(CallError::Actor(Refused { missing })) => println!("{missing} cents are missing"),
-//!         Err(CallError::System(error)) => match error.outcome() {
-//!             Outcome::NotExecuted => println!("it did not run, so it is safe to call again: {error}"),
-//!             Outcome::Unknown => println!("it may have run: {error}"),
-//!             Outcome::Executed => println!("it ran, but there is no result: {error}"),
-//!         },
-//!     }
-//! }
-//! ```
-//!
-//! # Deadlines and one-way messages
-//!
-//! A call has a deadline of 10 s unless you choose another [`timeout`](Call::timeout). Calls that a method makes
-//! never get more time than the method has left. To cancel a call, drop it. If the caller is on another node, an `async fn`
-//! then ends at its next await, unless it is marked `#[distributed(complete)]`.
-//!
-//! [`cast`](Call::cast) and [`send`](Call::send) turn a call into a one-way message, which has no reply.
-//!
-//! ```
-//! # use std::time::Duration;
-//! # use distributed_actor::{ActorRef, distributed_actor};
-//! # struct Log;
-//! # #[distributed_actor]
-//! # impl Log {
-//! #     #[distributed]
-//! #     fn write(&mut self, line: String) { drop(line) }
-//! # }
-//! # async fn write(log: &ActorRef<Log>) -> Result<(), Box<dyn std::error::Error>> {
-//! log.write("a call".into()).timeout(Duration::from_millis(50)).await?;
-//! log.write("waits for room in the mailbox".into()).cast().await?;
-//! log.write("never waits".into()).send()?;
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! # Lifecycle
-//!
-//! The runtime calls methods under `#[on_start]`, `#[on_stop]` and `#[on_terminated]`. A `#[ctx]` parameter gives a
-//! method its [`Context`]: the actor's own reference, its caller, timers, and more.
-//!
-//! ```
-//! # use std::time::Duration;
-//! # use distributed_actor::{ActorId, ActorRef, Context, ExitReason, Terminated, distributed_actor};
-//! # struct Sensor;
-//! # #[distributed_actor]
-//! # impl Sensor {
-//! #     #[distributed]
-//! #     fn unplug(&self) {}
-//! # }
-//! struct Heater {
-//!     sensor: ActorRef<Sensor>,
-//!     minutes: u64,
-//! }
-//!
-//! #[distributed_actor]
-//! impl Heater {
-//!     #[on_start]
-//!     fn begin(&mut self, #[ctx] ctx: &Context<Self>) {
-//!         ctx.monitor(&self.sensor);
-//!         ctx.call_every(Duration::from_secs(60), |me| me.tick());
-//!     }
-//!
-//!     #[local]
-//!     fn tick(&mut self) {
-//!         self.minutes += 1;
-//!     }
-//!
-//!     #[on_terminated]
-//!     fn sensor_ended(&mut self, _sensor: ActorId, how: Terminated, #[ctx] ctx: &Context<Self>) {
-//!         println!("the sensor has ended: {how}");
-//!         ctx.stop();
-//!     }
-//!
-//!     #[on_stop]
-//!     fn switch_off(&mut self, reason: &ExitReason) {
-//!         println!("off after {} minutes: {reason}", self.minutes);
-//!     }
-//! }
-//! ```
-//!
-//! # Inputs and pools
-//!
-//! An *input* calls a method of its actor: [`Context::call_every`] for each tick of a timer, as above, and
-//! [`Context::attach`] for each item of a stream. The call waits for its turn like any other.
-//!
-//! One actor uses one core at a time. [`Node::spawn_cloned`] runs each call on a clone instead, on all of tokio's threads. A
-//! [pool](Node::spawn_pool) puts a fixed number of workers behind one reference, and gives each call to one that is free.
-//!
-//! ```
-//! # use distributed_actor::{Node, distributed_actor};
-//! struct Checker;
-//!
-//! #[distributed_actor]
-//! impl Checker {
-//!     #[local]
-//!     fn is_prime(&self, n: u64) -> bool {
-//!         n > 1 && (2..=n.isqrt()).all(|divisor| n % divisor != 0)
-//!     }
-//! }
-//!
-//! # #[tokio::main]
-//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # let node = Node::builder().start().await?;
-//! let checkers = node.spawn_pool(4, || Checker);
-//! let (first, second) = tokio::join!(checkers.is_prime(97), checkers.is_prime(99));
-//! assert_eq!((first?, second?), (true, false));
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! # Several nodes
-//!
-//! A node is reached by its address. The scheme selects the transport: `tcp://`, `unix://`, `tls://`, `quic://`,
-//! `ws://`, `wss://`, `nats://` or `mem://`. A node can have several at once, and [your own](transport::Transport).
-//!
-//! A server [registers](Node::register) an actor under a name, and a client reaches it with [`Node::service`], as in the first
-//! program. That reference outlives restarts of the server. Further references usually arrive as arguments and results. So
-//! do [streams](Streaming), for data that is large or arrives over time.
-//!
-//! Plain TCP is for one machine. Between machines, use certificates: see [`security`]. A peer can only call, unless the node
-//! [trusts](NodeBuilder::trust) it. A client can also be a web page in Rust: see [`Pages`].
-//!
-//! # Testing
-//!
-//! An actor is a struct, so a test can call its methods directly. `actor_testkit::remote(actor)` returns a reference
-//! whose calls are encoded and sent as between machines, but in memory.
-//!
-//! The crate `actor-testkit` also simulates a network in virtual time. A test can cut connections, lose replies and crash
-//! nodes, and it runs the same way each time.
-//!
-//! ```
-//! use std::time::Duration;
-//!
-//! use actor_testkit::Network;
-//! # use distributed_actor::{ActorRef, CallError, Outcome, distributed_actor};
-//! # struct Counter(u64);
-//! # #[distributed_actor]
-//! # impl Counter {
-//! #     #[distributed]
-//! #     fn add(&mut self, n: u64) -> u64 { self.0 += n; self.0 }
-//! # }
-//!
-//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
-//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let network = Network::seeded(7);
-//! let [server, client] = network.nodes().await;
-//! let counter = server.spawn(Counter(0));
-//! let remote: ActorRef<Counter> = client.resolve(counter.id())?;
-//!
-//! network.partition(&server, &client);
-//! let result = remote.add(1).timeout(Duration::from_secs(1)).await;
-//! assert!(result.is_err()); // takes no time at all
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! # Clusters
-//!
-//! Nodes that are built with [`join`](NodeBuilder::join) find each other from any contact, without a coordinator. They
-//! share names, groups and routers in a [`Registry`](cluster::Registry). This needs the feature `cluster`.
-//!
-#![cfg_attr(feature = "cluster", doc = "```")]
-#![cfg_attr(not(feature = "cluster"), doc = "```ignore")]
-//! # use std::time::Duration;
-//! # use distributed_actor::{Node, cluster::Registry, distributed_actor};
-//! # struct Queue;
-//! # #[distributed_actor]
-//! # impl Queue {
-//! #     #[distributed]
-//! #     fn take(&mut self) -> Option<String> { None }
-//! # }
-//! # #[tokio::main]
-//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # let contacts: Option<&str> = None;
-//! let builder = Node::builder().name("node0").listen("tcp://127.0.0.1:0").join(contacts);
-//! let node = builder.trust(|_| true).start().await?;
-//! let view = node.cluster().wait_until(|view| view.named("node0").is_some(), Duration::from_secs(5)).await?;
-//! println!("{} nodes are alive", view.alive());
-//!
-//! let queue = node.spawn(Queue);
-//! Registry::of(&node)?.claim("queue", &queue)?; // found by its name from every node
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! # Supervision
-//!
-//! A supervisor restarts actors that crash. References and queued calls survive. Repeated crashes escalate to the
-//! parent supervisor. This needs the feature `supervision`.
-//!
-#![cfg_attr(feature = "supervision", doc = "```")]
-#![cfg_attr(not(feature = "supervision"), doc = "```ignore")]
-//! # use distributed_actor::{ActorRef, Node, distributed_actor};
-//! use distributed_actor::supervision::{Child, Strategy, Supervisor};
-//! # struct Parser;
-//! # #[distributed_actor]
-//! # impl Parser {
-//! #     #[distributed]
-//! #     fn parse(&mut self, text: String) -> usize { assert!(!text.is_empty()); text.len() }
-//! # }
-//!
-//! # #[tokio::main]
-//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # let node = Node::builder().start().await?;
-//! let supervisor = Supervisor::builder(Strategy::OneForOne).child(Child::new("parser", || Parser));
-//! let tree = supervisor.start(&node).await?;
-//! let parser: ActorRef<Parser> = tree.child("parser")?;
-//! assert!(parser.parse("".into()).await.is_err()); // panics, and is restarted
-//! assert_eq!(parser.parse("text".into()).await?, 4);
-//! # Ok(())
-//! # }
-//! ```
+//! | to | see |
+//! |---|---|
+//! | write methods, service traits, and hooks for start and stop | [`#[distributed_actor]`](macro@distributed_actor), [`Context`] |
+//! | set a timeout, or send a one-way message | [`Call`] |
+//! | handle an error, and learn whether the method ran | [`CallError`], [`Outcome`] |
+//! | send data that is large, or arrives over time | [`Streaming`] |
+//! | connect machines with TLS, and decide which peers are trusted | [`security`], [`NodeBuilder::trust`] |
+//! | limit the load, and shut down gracefully | [`SpawnOptions`], [`Limits`], [`Node::shutdown`] |
+//! | use actors within one process, without a node | [`standalone`] |
+//! | test in memory, with partitions and virtual time | the crate `actor-testkit` |
+//! | write a transport, or replace `Node` | [`transport::Transport`], [`system::ActorSystem`] |
 //!
 //! # Features
 //!
