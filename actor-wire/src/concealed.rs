@@ -2,17 +2,20 @@
 //!
 //! An error may be anywhere in a user's value, so this happens while its texts are serialized.
 
-use std::{borrow::Cow, cell::Cell, sync::OnceLock};
+use std::{borrow::Cow, cell::Cell, fmt::Display, sync::OnceLock};
 
 use serde::Serializer;
 
 const NOT_SHOWN: &str = "(not shown)";
+const NO_REASON: &str = "the reason stays on the server";
 
 static IS_CONCEALED: OnceLock<fn() -> bool> = OnceLock::new();
 
 thread_local! {
     /// The whole text of the latest error that was shortened, for the server's log.
     static SHORTENED: Cell<Option<String>> = const { Cell::new(None) };
+    /// Set while [`brief`] runs.
+    static IS_BRIEF: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Sets the function that returns `true` while this thread encodes a message for a stranger. Only the first call counts.
@@ -40,6 +43,29 @@ pub(crate) fn is_concealed() -> bool {
     IS_CONCEALED.get().is_some_and(|is_concealed| is_concealed())
 }
 
+/// Returns the text of an error, in which the errors of nested calls show neither their causes nor their reasons.
+pub(crate) fn brief(error: &dyn Display) -> String {
+    struct Restore(bool);
+
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            IS_BRIEF.set(self.0);
+        }
+    }
+
+    let _restore = Restore(IS_BRIEF.replace(true));
+    error.to_string()
+}
+
+pub(crate) fn is_brief() -> bool {
+    IS_BRIEF.get()
+}
+
+/// Returns a [`reason`] for the `Display` of its error.
+pub(crate) fn displayed(reason: &str) -> &str {
+    if is_brief() { NO_REASON } else { reason }
+}
+
 /// Writes a text that has nothing but addresses.
 pub(crate) fn place<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(if is_concealed() { "a backend" } else { text })
@@ -47,7 +73,7 @@ pub(crate) fn place<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S
 
 /// Writes the words of a transport, a store or a foreign service, which name hosts and files in any form.
 pub(crate) fn reason<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(if is_concealed() { "the reason stays on the server" } else { text })
+    serializer.serialize_str(if is_concealed() { NO_REASON } else { text })
 }
 
 /// Writes the reason for a refusal. That of a failed dial begins with an address. Any other one is meant for the caller.

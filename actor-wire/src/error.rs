@@ -96,6 +96,7 @@ impl<'de, F: Deserialize<'de>> Deserialize<'de> for CallError<Never, F> {
 impl<E: Display, F: Display> Display for CallError<E, F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Actor(error) if concealed::is_brief() => Display::fmt(error, f),
             Self::Actor(error) => {
                 // With `{:#}`, some errors append their causes. Others only change their layout, which is not wanted.
                 let whole = format!("{error:#}");
@@ -245,7 +246,7 @@ pub enum SystemError {
         limit: u64,
     },
     /// No connection to the node could be made. Not executed.
-    #[error("cannot connect to {address}: {why}")]
+    #[error("cannot connect to {address}: {}", concealed::displayed(.why))]
     Connect {
         /// The address or addresses that were tried.
         #[serde(serialize_with = "concealed::place")]
@@ -393,7 +394,7 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The actor's state could not be loaded from its store, or a change could not be saved there.
-    #[error("{actor}: {why} ({})", outcome_in_words(*.outcome))]
+    #[error("{actor}: {} ({})", concealed::displayed(.why), outcome_in_words(*.outcome))]
     Storage {
         /// The actor, as its type and its key.
         actor: Box<str>,
@@ -404,7 +405,7 @@ pub enum SystemError {
         outcome: Outcome,
     },
     /// A service that speaks another protocol has failed.
-    #[error("the service has failed at `{method}`: {why} ({})", outcome_in_words(*.outcome))]
+    #[error("the service has failed at `{method}`: {} ({})", concealed::displayed(.why), outcome_in_words(*.outcome))]
     Service {
         /// The method's mangled name.
         method: Box<str>,

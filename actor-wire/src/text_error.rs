@@ -34,10 +34,12 @@ const SOURCES_MAX: usize = 65_536;
 ///
 /// Guests and the clients of a gateway get only the outermost text, up to the first address such as `postgres://..`. The server
 /// logs the whole error of such a call, at most once a minute for each method.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Eq, Serialize, Deserialize)]
 #[serde(from = "Flat", into = "Flat")]
 pub struct TextError {
     text: String,
+    /// The text for strangers, if `text` quotes the causes of a nested call's error, or the words of a store.
+    brief: Option<Box<str>>,
     io_kind: Option<ErrorKind>,
     source: Option<Box<TextError>>,
 }
@@ -45,7 +47,7 @@ pub struct TextError {
 impl TextError {
     /// Creates an error with this text, and no causes.
     pub fn new(text: impl fmt::Display) -> Self {
-        Self { text: text.to_string(), io_kind: None, source: None }
+        Self::linked(text.to_string(), Vec::new(), None).with_brief_of(&text)
     }
 
     /// Copies the text of an error, and of each of its sources.
@@ -59,6 +61,7 @@ impl TextError {
         // Kinds that programs cannot name are `Other` on every node.
         let io_kind = io_kind.map(|kind| if IO_KINDS.contains(&kind) { kind } else { ErrorKind::Other });
         Self::linked(error.to_string(), chain().skip(1).map(ToString::to_string).collect(), io_kind)
+            .with_brief_of(&error)
     }
 
     /// Returns the kind of the original error if it was an `io::Error`, or else of the first such error among its causes.
@@ -67,13 +70,22 @@ impl TextError {
         self.io_kind
     }
 
+    fn with_brief_of(self, error: &dyn fmt::Display) -> Self {
+        let brief = concealed::brief(error);
+        Self { brief: (brief != self.text).then(|| brief.into()), ..self }
+    }
+
+    fn brief(&self) -> &str {
+        self.brief.as_deref().unwrap_or(&self.text)
+    }
+
     /// Builds the chain of sources from the texts of the causes, of which the last is the root.
     fn linked(text: String, mut causes: Vec<String>, io_kind: Option<ErrorKind>) -> Self {
         if causes.len() > CAUSES_MAX {
             causes.drain(CAUSES_MAX - 1..causes.len() - 1);
         }
-        let link = |source, text| Some(Box::new(Self { text, io_kind: None, source }));
-        Self { text, io_kind, source: causes.into_iter().rev().fold(None, link) }
+        let link = |source, text| Some(Box::new(Self { text, brief: None, io_kind: None, source }));
+        Self { text, brief: None, io_kind, source: causes.into_iter().rev().fold(None, link) }
     }
 
     fn causes(&self) -> impl Iterator<Item = &str> {
@@ -81,8 +93,18 @@ impl TextError {
     }
 }
 
+impl PartialEq for TextError {
+    fn eq(&self, other: &Self) -> bool {
+        // `brief` does not travel.
+        (&self.text, self.io_kind, &self.source) == (&other.text, other.io_kind, &other.source)
+    }
+}
+
 impl fmt::Display for TextError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if concealed::is_brief() {
+            return f.write_str(self.brief());
+        }
         f.write_str(&self.text)?;
         if f.alternate() {
             for cause in self.causes() {
@@ -126,7 +148,7 @@ impl From<TextError> for Flat {
     fn from(error: TextError) -> Self {
         let io_kind = error.io_kind.map(|kind| format!("{kind:?}"));
         if concealed::is_concealed() {
-            let text = concealed::up_to_address(&error.text).into_owned();
+            let text = concealed::up_to_address(error.brief()).into_owned();
             if error.source.is_some() || text != error.text {
                 concealed::note_shortened(format!("{error:#}"));
             }

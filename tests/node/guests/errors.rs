@@ -65,6 +65,22 @@ impl Front {
     }
 
     #[distributed]
+    async fn load_at(&self, other: ActorRef<Front>) -> anyhow::Result<()> {
+        Ok(other.load().await?)
+    }
+
+    #[distributed]
+    fn fail_with(&self, is_store: bool) -> anyhow::Result<()> {
+        let (why, outcome) = ("no route to secret".into(), Outcome::Unknown);
+        let name = "load".into();
+        Err(if is_store {
+            SystemError::Storage { actor: name, why, outcome }.into()
+        } else {
+            CallError::<String>::System(SystemError::Service { method: name, why, outcome }).into()
+        })
+    }
+
+    #[distributed]
     fn mirror(&self, errors: Vec<SystemError>) -> Vec<SystemError> {
         errors
     }
@@ -147,4 +163,19 @@ fn a_guest_gets_the_outermost_text_of_an_error_that_cannot_be_encoded_and_the_lo
             }
         });
     });
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_error_of_a_nested_call_in_the_outermost_text_shows_a_guest_no_cause_and_no_reason() {
+    for is_guest in [true, false] {
+        let ([server, client], front) = front(is_guest).await;
+        let backend = server.service("sim://secret", "backend").unwrap();
+        server.register("other", &server.spawn(Front { backend })).unwrap();
+        let other = client.lookup(server.address(), "other").await.unwrap();
+        for result in [front.load_at(other).await, front.fail_with(true).await, front.fail_with(false).await] {
+            let text = result.unwrap_err().to_string();
+            assert!(text.contains("load"), "{text}");
+            assert_eq!(text.contains("secret"), !is_guest, "{text}");
+        }
+    }
 }
