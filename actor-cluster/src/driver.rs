@@ -86,6 +86,7 @@ impl Driver {
         let is_alone = true;
         registry.catch_up_in_time(is_alone, is_first);
         host.lend(registry.clone());
+        host.add_names(Arc::<Shared>::downgrade(&registry));
         let reporter = registry.clone();
         host.report_problems(Box::new(move || reporter.with(|state| state.vacancies.values().cloned().collect())));
         Self {

@@ -159,6 +159,13 @@ impl Directory {
         claims.next().map(|(actor, _)| actor)
     }
 
+    /// Returns `true` if an actor has claimed this name, or has joined this group.
+    pub(crate) fn has_entry(&self, actor: &ActorId, key: &str) -> bool {
+        let key = Arc::<str>::from(key);
+        let has_kind = |kind| self.index.actors.get(&(kind, key.clone())).is_some_and(|all| all.contains_key(actor));
+        [Kind::Name, Kind::ProvisionalName, Kind::Group].into_iter().any(has_kind)
+    }
+
     /// Returns the keys whose actors have changed since the last call.
     pub(crate) fn take_changed_keys(&mut self) -> BTreeSet<Arc<str>> {
         std::mem::take(&mut self.index.changed)

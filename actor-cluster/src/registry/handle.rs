@@ -40,7 +40,7 @@ use crate::digest;
 /// # }
 /// # #[tokio::main]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// # let node = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).start().await?;
+/// # let node = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").trust(|_| true).join(None::<&str>).start().await?;
 /// # let worker = node.spawn(Worker);
 /// const WORKERS: Key<Worker> = Key::new("workers");
 ///
@@ -80,7 +80,7 @@ impl Registry {
     /// # Errors
     /// [`SystemError::WrongNode`] for an actor of another node; [`SystemError::UnknownActor`] if it has ended; [`SystemError::Overloaded`]
     /// beyond 65,536 entries of this node, and for keys above 255 bytes; [`SystemError::ShuttingDown`] after the node
-    /// has left the cluster.
+    /// has left the cluster; [`SystemError::Unauthorized`] if the reference has [interceptors](ActorRef::with_interceptor).
     pub fn join<A: Callable<System = Node> + ?Sized>(
         &self,
         key: &Key<A>,
@@ -284,6 +284,7 @@ impl Registry {
     ) -> Result<(), SystemError> {
         let id = *actor.id();
         self.node.refuse_if_standalone(actor)?;
+        ActorRef::refuse_if_guarded(actor)?;
         // If several nodes run in one process, a local actor may belong to another node.
         if !actor.is_local() || id.node() != self.node.id() {
             let why = format!("it lives on node {}, and must be registered there", id.node());

@@ -7,6 +7,7 @@ use std::{
 };
 
 use actor_core::{ActorId, BoxFuture, NodeId, StartJoins};
+use actor_transport::__private::NameSource;
 use actor_wire::now;
 use tokio::sync::{Notify, watch};
 
@@ -289,6 +290,12 @@ impl Shared {
 
     fn lock(&self) -> MutexGuard<'_, State> {
         actor_wire::lock(&self.state)
+    }
+}
+
+impl NameSource for Shared {
+    fn has_name(&self, actor: &ActorId, _: Option<&str>, name: &str) -> bool {
+        self.with(|state| state.directory.has_entry(actor, name))
     }
 }
 

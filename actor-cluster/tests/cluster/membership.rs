@@ -282,7 +282,8 @@ async fn with_the_times_of_the_guide_a_node_is_dead_within_a_second() {
 async fn a_node_is_not_built_with_times_that_contradict_one_another() {
     let mut times = Times::default();
     times.suspicion = Duration::from_millis(100);
-    let builder = Node::builder().listen("mem://hurry").membership(Gossip::with_times(times)).join(NOTHING);
+    let builder =
+        Node::builder().trust(|_| true).listen("mem://hurry").membership(Gossip::with_times(times)).join(NOTHING);
     let error = builder.start().await.unwrap_err();
     assert!(matches!(&error, SystemError::BadLimits { .. }) && error.to_string().contains("`suspicion`"), "{error}");
 }
@@ -328,11 +329,11 @@ async fn a_discovery_is_asked_for_its_name_at_each_dial() {
             has_name.then_some("service.example")
         }
     }
-    let first = Node::builder().listen("tcp://127.0.0.1:0").join(NOTHING).start().await.unwrap();
+    let first = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join(NOTHING).start().await.unwrap();
     let contact = first.address().clone();
     let gave_name = Arc::<AtomicBool>::default();
     let discovery = Learning { contact, has_name: AtomicBool::new(false), gave_name: gave_name.clone() };
-    let second = Node::builder().listen("tcp://127.0.0.1:0").discover(discovery).start().await.unwrap();
+    let second = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").discover(discovery).start().await.unwrap();
     all_see(&[first, second], 2, Duration::from_secs(30)).await;
     assert!(gave_name.load(Ordering::SeqCst));
 }

@@ -9,6 +9,7 @@ use distributed_actor::{
     ActorRef, Node, NodeId, SystemError,
     cluster::{ClusterEvent, Key, Registry},
     distributed_actor,
+    intercept::{Ended, Intercepted, Rejection},
 };
 use futures_core::Stream;
 use tokio::time::{sleep, timeout};
@@ -514,4 +515,33 @@ async fn a_node_without_a_cluster_has_no_registry() {
     let expected = "nothing is registered as `Registry` on this node: build it with `join`, and with no other membership \
                     than `Gossip`";
     assert_eq!(error.to_string(), expected);
+}
+
+async fn guard(mut call: Intercepted) -> Result<Ended, Rejection> {
+    if call.is_for("admin") || call.is_for("crowd") {
+        return Err(Rejection::unauthorized("only for root"));
+    }
+    Ok(call.run().await)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guard_of_the_node_knows_names_and_groups_and_that_of_a_reference_is_refused() {
+    let network = Network::seeded(1);
+    let server = network.node_with(|builder| builder.join(["sim://node0"]).intercept(guard)).await;
+    let client = network.node_with(|builder| builder.join(["sim://node0"])).await;
+    client.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(5)).await.unwrap();
+    let registry = Registry::of(&server).unwrap();
+    let [named, member, other] = std::array::from_fn(|_| server.spawn(Listener::default()));
+
+    let guarded = ActorRef::with_interceptor(&named, guard);
+    for error in [registry.join(&CROWD, &guarded).unwrap_err(), registry.claim("admin", &guarded).unwrap_err()] {
+        assert!(error.to_string().contains("`NodeBuilder::intercept`"), "{error}");
+    }
+
+    let _claim = registry.claim("admin", &named).unwrap();
+    registry.join(&CROWD, &member).unwrap();
+    for (actor, is_open) in [(&named, false), (&member, false), (&other, true)] {
+        let remote: ActorRef<Listener> = client.resolve(actor.id()).unwrap();
+        assert_eq!(remote.heard().await.is_ok(), is_open);
+    }
 }

@@ -37,7 +37,7 @@ impl PingWorker {
 
 /// What each of the two does.
 async fn side(name: &str, listen: &str, peer: &str, contact: Option<&str>) -> Result<Node, Box<dyn std::error::Error>> {
-    let node = Node::builder().name(name).listen(listen).join(contact).start().await?;
+    let node = Node::builder().trust(|_| true).name(name).listen(listen).join(contact).start().await?;
     let view = node.cluster().wait_until(|view| view.named(peer).is_some(), Duration::from_secs(5)).await?;
     let peer = view.named(peer).unwrap();
 

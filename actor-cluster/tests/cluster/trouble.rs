@@ -51,10 +51,10 @@ pub(crate) async fn nodes<const N: usize>(network: &Network) -> [Node; N] {
 async fn unresponsive_contacts_do_not_delay_joining_or_shutdown() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let silent = format!("tcp://{}", silent.local_addr().unwrap());
-    let first = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).start().await.unwrap();
+    let first = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join(None::<&str>).start().await.unwrap();
     let contacts = [&silent, "tcp://127.0.0.1:1", "tcp://no-such-host.invalid:1", first.address().as_str()];
     let began = Instant::now();
-    let second = Node::builder().listen("tcp://127.0.0.1:0").join(contacts).start().await.unwrap();
+    let second = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join(contacts).start().await.unwrap();
     for node in [&first, &second] {
         node.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(5)).await.unwrap();
     }
@@ -63,7 +63,7 @@ async fn unresponsive_contacts_do_not_delay_joining_or_shutdown() {
     let began = Instant::now();
     second.shutdown().await;
     assert!(began.elapsed() < Duration::from_secs(4), "{:?}", began.elapsed());
-    let alone = Node::builder().listen("tcp://127.0.0.1:0").join([&silent]).start().await.unwrap();
+    let alone = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join([&silent]).start().await.unwrap();
     let error = alone.cluster().wait_until(|view| view.alive() == 2, Duration::from_millis(300)).await.unwrap_err();
     assert_eq!(error.view().members().len(), 1);
     let began = Instant::now();
@@ -74,7 +74,7 @@ async fn unresponsive_contacts_do_not_delay_joining_or_shutdown() {
 /// Otherwise the node would stay alone without any hint why.
 #[tokio::test]
 async fn a_contact_that_can_never_answer_is_refused_as_an_address_to_listen_at() {
-    let at = |address: &str| Node::builder().listen(address);
+    let at = |address: &str| Node::builder().trust(|_| true).listen(address);
     let here = || at("mem://lonely");
     let nowhere = "pigeon://127.0.0.1:1";
     let error = here().join(["mem://other", nowhere]).start().await.unwrap_err();
@@ -265,7 +265,7 @@ async fn a_partition_at_any_moment_of_a_claim_leaves_one_holder() {
 /// One of them fails, because the name is taken.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn of_claims_on_one_node_at_once_one_succeeds() {
-    let node = Node::builder().listen("mem://claims").join(None::<&str>).start().await.unwrap();
+    let node = Node::builder().trust(|_| true).listen("mem://claims").join(None::<&str>).start().await.unwrap();
     let registry = Registry::of(&node).unwrap();
     for round in 0..200 {
         let claims: Vec<_> = (0..4)

@@ -153,7 +153,7 @@ async fn members_behind_published_ports_join_through_a_load_balancer() {
         let port = Balancer::start(|_| 0).await;
         let published = format!("tcp://127.0.0.1:{}", port.port);
         let contact = nodes.first().map(|_| format!("tcp://127.0.0.1:{}", service.port));
-        let node = port.backend(Node::builder().join(contact), "tcp", &published).await;
+        let node = port.backend(Node::builder().trust(|_| true).join(contact), "tcp", &published).await;
         assert_eq!(node.addresses(), [published.parse().unwrap()]);
         service.backends.lock().unwrap().extend(port.backends.lock().unwrap().clone());
         nodes.push(node);
@@ -188,7 +188,11 @@ async fn an_address_that_leads_nowhere_cannot_be_advertised() {
         let error = Node::builder().listen("tcp://127.0.0.1:0").advertise(advertise).start().await.unwrap_err();
         assert!(error.to_string().contains(advertise) && error.to_string().contains(why), "{error}");
     }
-    let builder = Node::builder().listen("tcp://127.0.0.1:0").listen("ws://0.0.0.0:0").advertise("tcp://a.test:1");
+    let builder = Node::builder()
+        .trust(|_| true)
+        .listen("tcp://127.0.0.1:0")
+        .listen("ws://0.0.0.0:0")
+        .advertise("tcp://a.test:1");
     let error = builder.join(None::<&str>).start().await.unwrap_err().to_string();
     assert!(error.contains("ws://0.0.0.0:0") && error.contains("advertise"), "{error}");
 }
@@ -206,13 +210,13 @@ impl Shelf {
 
 #[tokio::test]
 async fn a_relayed_peer_passes_on_addresses_of_this_machine() {
-    let listening = async || Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let listening = async || Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").start().await.unwrap();
     let hub = listening().await;
     let server = listening().await;
     hub.register("shelf", &hub.spawn(Shelf(None, None))).unwrap();
     server.register("echo", &server.spawn(Echo)).unwrap();
-    let giver = Node::builder().start().await.unwrap();
-    let taker = Node::builder().start().await.unwrap();
+    let giver = Node::builder().trust(|_| true).start().await.unwrap();
+    let taker = Node::builder().trust(|_| true).start().await.unwrap();
     let own = giver.spawn(Shelf(None, Some(giver.lookup(server.address(), "echo").await.unwrap())));
     giver.lookup::<Shelf>(hub.address(), "shelf").await.unwrap().swap(Some(own)).await.unwrap();
 

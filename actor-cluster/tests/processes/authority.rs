@@ -78,7 +78,10 @@ impl Authority {
 }
 
 pub(crate) fn secured(tls: Tls) -> NodeBuilder {
-    let builder = Node::builder().transport(TlsTransport::new(tls.clone())).transport(QuicTransport::new(tls.clone()));
+    let builder = Node::builder()
+        .trust(|_| true)
+        .transport(TlsTransport::new(tls.clone()))
+        .transport(QuicTransport::new(tls.clone()));
     builder.transport(WebSocketTransport::secure(tls))
 }
 

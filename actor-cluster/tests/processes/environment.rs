@@ -77,6 +77,7 @@ async fn three_processes_form_a_cluster_from_their_environment_alone() {
             ("LISTEN", Some(" TLS://0.0.0.0:0\n")),
             ("ADVERTISE", Some("tls://localhost:0 ")),
             ("JOIN", join),
+            ("TRUST", Some("secret")),
             ("NAME", Some(name)),
             ("CLUSTER_NAME", Some("shop")),
             ("LABELS", Some("zone = a, disk=ssd")),
@@ -102,7 +103,8 @@ async fn the_certificates_and_the_discovery_serve_each_encrypted_transport() {
     let ca = Authority::new();
     for scheme in SECURE {
         let listen = format!("{scheme}://127.0.0.1:0");
-        let variables = with(ca.variables("node", &["localhost"]), &[("LISTEN", Some(&listen))]);
+        let variables =
+            with(ca.variables("node", &["localhost"]), &[("LISTEN", Some(&listen)), ("TRUST", Some("all"))]);
         let first = start(with(variables.clone(), &[("JOIN", Some(" "))])).await;
         let service = first.address().as_str().replace("127.0.0.1", "localhost");
         until_meshed(&[first, start(with(variables, &[("DISCOVER", Some(&service))])).await]).await;
@@ -116,6 +118,7 @@ async fn an_error_names_the_variable() {
         ("LISTEN", Some("tls://0.0.0.0:0")),
         ("ADVERTISE", Some("tls://localhost:0")),
         ("JOIN", Some("tls://localhost:1")),
+        ("TRUST", Some("all")),
     ];
     let good = with(ca.variables("node", &["localhost"]), &more);
     start(good.clone()).await;

@@ -27,7 +27,7 @@ impl Hosts {
     async fn start(count: usize) -> Self {
         let prefix = env::var("CLUSTER_HOSTS").expect("`.ci/hosts` has made the hosts");
         let first = address(0);
-        let builder = Node::builder().name("host0").listen(&first).danger_allow_plaintext();
+        let builder = Node::builder().trust(|_| true).name("host0").listen(&first).danger_allow_plaintext();
         let node = builder.join(None::<&str>).start().await.unwrap();
         let members: Vec<_> = (1..count)
             .map(|host| {

@@ -13,7 +13,7 @@ use crate::support::{self, Echo, IN_THE_END, Machine, MemberProcess, all_alive, 
 const ANY: &str = "tcp://127.0.0.1:0";
 
 async fn node(name: &str, contacts: &[&str]) -> Node {
-    Node::builder().name(name).listen(ANY).join(contacts.iter().copied()).start().await.unwrap()
+    Node::builder().trust(|_| true).name(name).listen(ANY).join(contacts.iter().copied()).start().await.unwrap()
 }
 
 /// When a process is killed, all 1,000 calls in flight to it fail before their timeout. Their errors name the node and the reason.

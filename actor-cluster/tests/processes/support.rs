@@ -123,6 +123,7 @@ pub fn be_a_member() {
         let contacts = env::var("MEMBER_CONTACTS").unwrap_or_default();
         let contacts: Vec<_> = contacts.split(',').filter(|contact| !contact.is_empty()).map(String::from).collect();
         let node = Node::builder()
+            .trust(|_| true)
             .name(name)
             .danger_allow_plaintext()
             .listen(env::var("MEMBER_LISTEN").unwrap())

@@ -17,9 +17,25 @@ fn the_threads_of_a_member_go_with_it() {
         alone(async {
             let before = threads();
             for round in 0..3 {
-                let first = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).start().await.unwrap();
-                let second = Node::builder().listen("tcp://127.0.0.1:0").join([first.address()]).start().await.unwrap();
-                let sharing = Node::builder().share_threads(true).listen("tcp://127.0.0.1:0").join([first.address()]);
+                let first = Node::builder()
+                    .trust(|_| true)
+                    .listen("tcp://127.0.0.1:0")
+                    .join(None::<&str>)
+                    .start()
+                    .await
+                    .unwrap();
+                let second = Node::builder()
+                    .trust(|_| true)
+                    .listen("tcp://127.0.0.1:0")
+                    .join([first.address()])
+                    .start()
+                    .await
+                    .unwrap();
+                let sharing = Node::builder()
+                    .trust(|_| true)
+                    .share_threads(true)
+                    .listen("tcp://127.0.0.1:0")
+                    .join([first.address()]);
                 let sharing = sharing.start().await.unwrap();
                 for node in [&first, &second, &sharing] {
                     node.cluster().wait_until(|view| view.alive() == 3, Duration::from_secs(10)).await.unwrap();

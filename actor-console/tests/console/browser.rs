@@ -62,7 +62,7 @@ async fn twenty_nodes_with_a_thousand_actors_fit_on_the_page() {
     let mut nodes: Vec<Node> = Vec::new();
     for number in 0..20 {
         let contact = nodes.first().map(|first| first.address().clone());
-        let builder = Node::builder().name(format!("node-{number:02}")).listen("tcp://127.0.0.1:0");
+        let builder = Node::builder().trust(|_| true).name(format!("node-{number:02}")).listen("tcp://127.0.0.1:0");
         nodes.push(builder.join(contact).start().await.unwrap());
     }
     for node in &nodes {

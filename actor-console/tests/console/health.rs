@@ -29,7 +29,7 @@ fn vacant() -> Address {
 
 /// Returns what `/readyz` answers, which is the same for the gateway and the console.
 async fn probe(node: &Node) -> (u16, String) {
-    let gateway = Gateway::new(node).serve("127.0.0.1:0").await.unwrap();
+    let gateway = Gateway::new(node).expose("unused").serve("127.0.0.1:0").await.unwrap();
     let console = Console::builder().token("not needed for probes").serve(node, "127.0.0.1:0").await.unwrap();
     let first = get(gateway.address(), "/readyz").await;
     let second = get(console.address(), "/readyz").await;
@@ -87,7 +87,10 @@ fn a_wrong_secret_certificate_or_cluster_name_is_a_warning_and_not_ready() {
     with_log(false, async |log| {
         let plain = |name, cluster, secret| listening(name).cluster_name(cluster).shared_secret([secret; 32]);
         let secure = |name, ca: &DevelopmentCa| {
-            Node::builder().transport(TlsTransport::new(ca.tls(name).unwrap())).listen("tls://127.0.0.1:0")
+            Node::builder()
+                .trust(|_| true)
+                .transport(TlsTransport::new(ca.tls(name).unwrap()))
+                .listen("tls://127.0.0.1:0")
         };
         let ca = DevelopmentCa::new().unwrap();
         let other_ca = DevelopmentCa::new().unwrap();
@@ -96,7 +99,8 @@ fn a_wrong_secret_certificate_or_cluster_name_is_a_warning_and_not_ready() {
         let at = first.address().clone();
         let at_secure = first_secure.address().clone();
         let own = vacant();
-        let among_contacts = Node::builder().name("n6").cluster_name("shop").listen(&own).join([&own, &at]);
+        let among_contacts =
+            Node::builder().trust(|_| true).name("n6").cluster_name("shop").listen(&own).join([&own, &at]);
         for (builder, cause) in [
             // First, because another test may soon take its port.
             (among_contacts, "secret"),
@@ -146,7 +150,7 @@ fn a_node_whose_contact_is_wrong_is_not_ready_until_it_answers() {
         until(|| by_outsider.health()[0].message.contains("not as a member")).await;
         assert!(!by_outsider.is_ready());
 
-        let _late = Node::builder().listen(&at).join(None::<&str>).start().await.unwrap();
+        let _late = Node::builder().trust(|_| true).listen(&at).join(None::<&str>).start().await.unwrap();
         until(|| by_contact.health().is_empty() && by_discovery.health().is_empty()).await;
         assert_eq!(log.lines(&["WARN", "node=n1"]).len(), 1);
     });
@@ -159,8 +163,8 @@ async fn the_first_node_of_a_cluster_is_ready_before_its_other_contacts_are_up()
     let absent = vacant();
     let by_name = |address: &Address| address.as_str().replace("127.0.0.1", "localhost").parse::<Address>().unwrap();
     for builder in [
-        Node::builder().listen(&one).join([&one, &absent]),
-        Node::builder().listen(&two).discover(vec![by_name(&two), absent.clone()]),
+        Node::builder().trust(|_| true).listen(&one).join([&one, &absent]),
+        Node::builder().trust(|_| true).listen(&two).discover(vec![by_name(&two), absent.clone()]),
         listening("nothing is discovered").discover(Vec::new()),
         listening("no contacts").join(None::<&str>),
         Node::builder(),
@@ -173,7 +177,8 @@ async fn the_first_node_of_a_cluster_is_ready_before_its_other_contacts_are_up()
 #[test]
 fn a_problem_that_lasts_is_logged_once_a_minute() {
     with_log(true, async |log| {
-        let first = Node::builder().name("first").listen("mem://first").join(["mem://first", "mem://second"]);
+        let first =
+            Node::builder().trust(|_| true).name("first").listen("mem://first").join(["mem://first", "mem://second"]);
         let first = first.start().await.unwrap();
         sleep(Duration::from_secs(9)).await;
         assert_eq!((first.health(), log.lines(&["WARN"])), (vec![], vec![]));

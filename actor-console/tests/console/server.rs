@@ -39,8 +39,22 @@ async fn the_page_runs_only_its_own_scripts_and_fits_in_no_frame() {
 
 #[tokio::test]
 async fn one_member_reports_for_the_whole_cluster() {
-    let first = Node::builder().name("one").listen("tcp://127.0.0.1:0").join(None::<&str>).start().await.unwrap();
-    let second = Node::builder().name("two").listen("tcp://127.0.0.1:0").join([first.address()]).start().await.unwrap();
+    let first = Node::builder()
+        .trust(|_| true)
+        .name("one")
+        .listen("tcp://127.0.0.1:0")
+        .join(None::<&str>)
+        .start()
+        .await
+        .unwrap();
+    let second = Node::builder()
+        .trust(|_| true)
+        .name("two")
+        .listen("tcp://127.0.0.1:0")
+        .join([first.address()])
+        .start()
+        .await
+        .unwrap();
     first.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(30)).await.unwrap();
     let counter = second.spawn(Counter(0));
     second.register("visits", &counter).unwrap();
@@ -114,7 +128,7 @@ async fn foreign_names_and_foreign_pages_are_refused() {
 #[tokio::test]
 async fn actors_are_stopped_only_if_that_was_allowed() {
     let node = node().await;
-    let other = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let other = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").start().await.unwrap();
     node.connect(other.address()).await.unwrap();
     for node_of_actor in [&node, &other] {
         let actor: ActorRef<Counter> = node_of_actor.spawn(Counter(0));

@@ -89,7 +89,7 @@ impl StateStore for Switched {
 }
 
 pub(crate) fn listening(name: &str) -> NodeBuilder {
-    Node::builder().name(name).listen("tcp://127.0.0.1:0")
+    Node::builder().trust(|_| true).name(name).listen("tcp://127.0.0.1:0")
 }
 
 /// Starts a member that hosts orders, and waits until it has joined.

@@ -106,7 +106,7 @@ async fn entities_are_safe_from_a_console_without_permission_from_other_sites_an
     let refuses = |method: &str| method.contains("entity");
     let [one, _two] =
         notes(|node| node.authorize(move |peer, it| peer.claimed_name() != "outsider" || !refuses(it.method()))).await;
-    let outsider = Node::builder().name("outsider").start().await.unwrap();
+    let outsider = Node::builder().trust(|_| true).name("outsider").start().await.unwrap();
     outsider.connect(one.address()).await.unwrap();
     one.entity::<Note>("a").write("kept".into(), 1).await.unwrap();
     let reads = ["GET /api/entities/keys?type=Note".to_owned(), format!("GET {}", state("a")), format!("GET {POSTS}")];

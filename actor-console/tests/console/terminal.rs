@@ -30,8 +30,22 @@ async fn console(arguments: &[&str]) -> Result<String, String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_member_shows_the_whole_cluster_in_a_terminal() {
-    let first = Node::builder().name("one").listen("tcp://127.0.0.1:0").join(None::<&str>).start().await.unwrap();
-    let second = Node::builder().name("two").listen("tcp://127.0.0.1:0").join([first.address()]).start().await.unwrap();
+    let first = Node::builder()
+        .trust(|_| true)
+        .name("one")
+        .listen("tcp://127.0.0.1:0")
+        .join(None::<&str>)
+        .start()
+        .await
+        .unwrap();
+    let second = Node::builder()
+        .trust(|_| true)
+        .name("two")
+        .listen("tcp://127.0.0.1:0")
+        .join([first.address()])
+        .start()
+        .await
+        .unwrap();
     first.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(30)).await.unwrap();
     let counter = second.spawn(Counter(0));
     second.register("visits", &counter).unwrap();
@@ -129,7 +143,10 @@ async fn the_terminal_enters_a_cluster_with_certificates_and_a_secret() {
     ca.issue("operator").unwrap().write_to(&folder).unwrap();
     std::fs::write(folder.path().join("secret"), [7; 32]).unwrap();
     let start = async |name, contact: Option<&Node>| {
-        let builder = Node::builder().transport(TlsTransport::new(ca.tls(name).unwrap())).listen("tls://127.0.0.1:0");
+        let builder = Node::builder()
+            .trust(|_| true)
+            .transport(TlsTransport::new(ca.tls(name).unwrap()))
+            .listen("tls://127.0.0.1:0");
         let builder = builder.shared_secret([7; 32]).cluster_name("shop").entities::<Order>(store.clone());
         builder.join(contact.map(Node::address)).start().await.unwrap()
     };

@@ -239,6 +239,13 @@ impl<S: ActorSystem> AnyLocal<S> {
         &self.0.id
     }
 
+    /// Returns the id of the pool whose worker the actor is.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pool_id(&self) -> Option<S::ActorId> {
+        Some(self.0.owner()?.front()?.id.clone())
+    }
+
     /// Returns `true` if the actor's state is kept in a store.
     #[must_use]
     pub fn is_stored(&self) -> bool {

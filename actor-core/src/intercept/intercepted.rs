@@ -75,10 +75,34 @@ impl Intercepted {
         if self.shared.call.is_served() { self.caller()?.peer() } else { None }
     }
 
-    /// Returns the name of the called service, or the name under which a called actor of this node is registered.
+    /// Returns `true` if the called actor has this name, however the caller has reached it. These are an actor's names:
+    ///
+    /// - each under which it is registered on this node, and its names and groups in the cluster's registry;
+    /// - each under which a running gateway of this node exposes it. For `expose_found`, this asks the function again. A call
+    ///   through that gateway has its name even if the function returns another actor by then;
+    /// - in the interceptor of a reference, the name of its service.
+    ///
+    /// A worker has the names of its pool. An actor that is unregistered loses that name, while clients may still have references
+    /// to it, so stop it, too. A call that a method of this node makes passes no interceptor of the node, even if a client has
+    /// passed the reference.
+    ///
+    /// # Examples
+    /// ```
+    /// use distributed_actor::intercept::{Ended, Intercepted, Rejection};
+    ///
+    /// async fn guard(mut call: Intercepted) -> Result<Ended, Rejection> {
+    ///     if call.is_for("admin") && call.user() != Some("root") {
+    ///         return Err(Rejection::unauthorized("only for root"));
+    ///     }
+    ///     Ok(call.run().await)
+    /// }
+    /// ```
+    #[doc(alias = "name")]
     #[must_use]
-    pub fn name(&self) -> Option<&str> {
-        self.shared.target().name.as_deref()
+    pub fn is_for(&self, name: &str) -> bool {
+        let call = &self.shared.call;
+        self.shared.target().names.iter().any(|known| known == name)
+            || call.directory.has_further_name(&call.target, self.key(), name)
     }
 
     /// Returns the key of the called entity.

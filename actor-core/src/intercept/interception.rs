@@ -25,7 +25,7 @@ pub struct InterceptedCall {
     pub types: Option<MethodTypes>,
     /// The called actor.
     pub target: ActorId,
-    /// Knows the name or the key of `target`.
+    /// Knows the names or the key of `target`.
     pub directory: Arc<dyn Directory>,
     /// The length of the encoded arguments, in bytes.
     pub arguments_length: usize,
@@ -37,13 +37,16 @@ pub struct InterceptedCall {
 pub trait Directory: Send + Sync {
     /// Returns what the program calls the actor with this id.
     fn name_of(&self, actor: &ActorId) -> TargetName;
+
+    /// Returns `true` if a gateway or a cluster has this name for the actor. `key` is that of an entity.
+    fn has_further_name(&self, actor: &ActorId, key: Option<&str>, name: &str) -> bool;
 }
 
 /// What the program calls an actor.
 #[derive(Debug, Default)]
 pub struct TargetName {
-    /// The name of a service, or of a registered actor.
-    pub name: Option<String>,
+    /// The name of a service, or all names of a registered actor.
+    pub names: Vec<String>,
     /// The key of an entity.
     pub key: Option<String>,
 }
@@ -110,6 +113,11 @@ impl Interception {
     #[must_use]
     pub fn call(&self) -> &InterceptedCall {
         &self.0.shared.call
+    }
+
+    /// Looks the names of the actor up now, so that a guard still sees one that is removed while the call waits.
+    pub fn remember_names(&self) {
+        self.0.shared.target();
     }
 
     /// Lets the call enter the interceptors up to this position only. At first it may enter all.

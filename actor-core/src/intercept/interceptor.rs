@@ -99,8 +99,11 @@ impl<A: ?Sized + Callable<System: InterceptingSystem>> ActorRef<A> {
     /// Returns a reference to the same actor, whose calls, messages and live values pass `interceptor`.
     ///
     /// Clones of the reference have the interceptor, and so does its conversion to a protocol. A copy in a message to another
-    /// node does not, and `register` and `retain` ignore it. If the reference has interceptors already, the new one runs around them.
+    /// node does not. If the reference has interceptors already, the new one runs around them.
     ///
+    /// - **To guard an actor against other nodes, use `NodeBuilder::intercept`.** If this node serves the actor, the reference
+    ///   cannot be registered or encoded, because its copies would go around the interceptor. That includes the entities that
+    ///   the node hosts, and services at its own addresses. A gateway's `expose_actor` runs the interceptor.
     /// - The calls through the reference and its clones keep their order, except for those that an interceptor repeats. Calls
     ///   through other references do not wait for them. So an interceptor may call the same actor through the plain reference.
     /// - The calls are encoded even if the actor is local. So methods under `#[local]` need the plain reference. A credential

@@ -91,7 +91,7 @@ impl Shared {
         lock(&self.state)
     }
 
-    /// Returns the name or the key of the called actor. Few interceptors ask, so it is looked up on demand.
+    /// Returns the names or the key of the called actor. Few interceptors ask, so it is looked up on demand.
     pub(super) fn target(&self) -> &TargetName {
         self.target.get_or_init(|| Box::new(self.call.directory.name_of(&self.call.target)))
     }

@@ -208,6 +208,12 @@ impl Options {
             {
                 self.scope = scope;
             }
+        } else if self.user().is_none()
+            && shared.node.has_users()
+            && let Ok(scope) = self.scope.clone().and_metadata(OnceId::OWNER, "clients without a user")
+        {
+            // A key that the method passes on would otherwise count as the program's own, and get the result of any user.
+            self.scope = scope;
         }
         Ok(())
     }

@@ -2,8 +2,11 @@
 
 use std::{any::Any, sync::Arc, time::Duration};
 
-use actor_core::{ActorSystem as _, LogLimit, SystemError};
-use actor_transport::{__private::ErrorJudge, snapshot::GatewayCounters};
+use actor_core::{ActorId, ActorSystem as _, LogLimit, SystemError, catch_panic};
+use actor_transport::{
+    __private::{ErrorJudge, NameSource},
+    snapshot::GatewayCounters,
+};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::Code;
 
@@ -54,7 +57,7 @@ impl Shared {
         };
         let counters = node.gateway_counters();
         let sockets = Arc::new(Semaphore::new(settings.connections_max() as usize));
-        Arc::new(Self {
+        let shared = Arc::new(Self {
             node,
             catalog,
             endpoints: Endpoints::default(),
@@ -69,7 +72,9 @@ impl Shared {
             sockets,
             requests,
             streams,
-        })
+        });
+        shared.node.add_names(Arc::<Self>::downgrade(&shared));
+        shared
     }
 
     pub(crate) fn node_settings(&self) -> &actor_core::Settings {
@@ -116,6 +121,17 @@ impl Shared {
     pub(crate) fn stopping(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut stop = self.stop.subscribe();
         async move { drop(stop.wait_for(|stop| *stop).await) }
+    }
+}
+
+impl NameSource for Shared {
+    fn has_name(&self, actor: &ActorId, key: Option<&str>, name: &str) -> bool {
+        if let Some(entities) = self.settings.entities.get(name) {
+            return key.is_some_and(|key| (entities.by_key)(key).id() == actor);
+        }
+        let Some(find) = self.settings.references.get(name) else { return false };
+        // After a panic, any actor may be the one that a guard protects.
+        catch_panic(|| find().is_some_and(|found| found.id() == actor)).unwrap_or(true)
     }
 }
 

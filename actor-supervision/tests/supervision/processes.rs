@@ -39,7 +39,7 @@ fn the_other_process() {
     let Ok(listen) = env::var(LISTEN) else { return };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
-        let node = Node::builder().listen(listen).start().await.unwrap();
+        let node = Node::builder().trust(|_| true).listen(listen).start().await.unwrap();
         println!("\nlistens {}", node.address());
         std::io::stdout().flush().unwrap();
         // Until the test's process ends, or closes the pipe.
@@ -84,7 +84,7 @@ impl Drop for Other {
 /// The loss of a process counts as an exit, and the policy decides where the child restarts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_child_whose_process_is_killed_is_started_again_in_another_one() {
-    let node = Node::builder().start().await.unwrap();
+    let node = Node::builder().trust(|_| true).start().await.unwrap();
     let mut first = Other::start(&node).await;
     let second = Other::start(&node).await;
     let alive = Arc::new(Mutex::new(vec![first.id, second.id]));

@@ -1,5 +1,6 @@
 //! Code around a call, on servers and on references.
 
+mod guards;
 mod limits;
 mod order;
 mod outcomes;

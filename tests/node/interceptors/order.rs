@@ -17,9 +17,10 @@ use crate::support::system;
 
 /// Returns a shop for each side on which the interceptor `wait` can be.
 async fn on_both_sides() -> [Shop; 2] {
-    let mut of_client = Shop::start(|builder| builder).await;
+    // A test stops the till from its client.
+    let mut of_client = Shop::start(|builder| builder.trust(|_| true)).await;
     of_client.till = ActorRef::with_interceptor(&of_client.till, wait);
-    [Shop::with(wait).await, of_client]
+    [Shop::start(|builder| builder.trust(|_| true).intercept(wait)).await, of_client]
 }
 
 #[tokio::test(start_paused = true)]

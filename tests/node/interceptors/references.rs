@@ -82,8 +82,9 @@ async fn an_interceptor_stays_with_its_reference_and_does_not_travel() {
     assert_eq!(ActorRef::with_credential(&till, "replaced").pay(3).await, Ok(3));
     assert_eq!(system(shop.till.pay(9).await), unauthorized("unknown token"));
 
-    let other = Shop::start(|builder| builder).await;
+    let other = Shop::start(|builder| builder.trust(|_| true)).await;
     shop.client.connect(other.server.address()).await.unwrap();
+    other.server.introduce(shop.server.id(), shop.server.addresses());
     let relay: ActorRef<Till> = shop.client.resolve(other.till.id()).unwrap();
     assert_eq!(relay.pay_into(till, 9).await, Err(CallError::Actor(unauthorized("unknown token"))));
     assert_eq!(shop.paid.items(), [0, 1, 2, 3]);
@@ -95,7 +96,7 @@ async fn a_later_interceptor_runs_around_the_earlier_ones_and_sees_the_service()
     let lines = List::default();
     let service: ActorRef<Till> = shop.client.service(shop.server.address(), "till").unwrap();
     let inner = ActorRef::with_interceptor(&service, async |mut call: Intercepted| {
-        assert_eq!((call.name(), call.credential(), call.peer()), (Some("till"), Some("token of ben"), None));
+        assert_eq!((call.is_for("till"), call.credential(), call.peer()), (true, Some("token of ben"), None));
         call.set_user("claimed");
         Ok(call.run().await)
     });

@@ -132,7 +132,7 @@ async fn an_interceptor_sees_the_peer_the_name_the_deadline_and_the_length() {
     let noted = seen.clone();
     let shop = Shop::with(move |mut call: Intercepted| {
         let left = call.deadline().map(|deadline| deadline - crate::support::now());
-        let name = call.name().map(String::from);
+        let name = call.is_for("till");
         noted.push((
             call.peer().map(|peer| peer.node()),
             name,
@@ -147,8 +147,7 @@ async fn an_interceptor_sees_the_peer_the_name_the_deadline_and_the_length() {
     shop.till.pay_with(1, vec![1; 300]).timeout(SECOND).await.unwrap();
     service.pay(2).send().unwrap();
     let client = Some(shop.client.id());
-    let name = || Some("till".to_owned());
-    assert_eq!(seen.at_rest().await, [(client, name(), false, Some(SECOND), 3), (client, name(), false, None, 0)]);
+    assert_eq!(seen.at_rest().await, [(client, true, false, Some(SECOND), 3), (client, true, false, None, 0)]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -168,7 +167,7 @@ async fn a_rejected_caller_does_not_learn_what_exists() {
 #[tokio::test(start_paused = true)]
 async fn a_constructor_passes_the_interceptors_and_local_calls_and_operations_do_not() {
     let lines = List::default();
-    let shop = Shop::start(|builder| builder.intercept(log(&lines)).intercept(wait)).await;
+    let shop = Shop::start(|builder| builder.trust(|_| true).intercept(log(&lines)).intercept(wait)).await;
     let opened = shop.client.spawn_on(shop.server.id(), Till::spawn_open()).await.unwrap();
     shop.server.find::<Till>("till").unwrap().pay(1).await.unwrap();
     opened.stop().await;
@@ -214,7 +213,7 @@ async fn replicas_go_around_an_overloaded_server_but_not_around_a_rate_limit() {
                 if is_down { Err(Rejection::overloaded("the store is down")) } else { Ok(call.run().await) }
             }
         };
-        servers.push(Shop::with(check).await);
+        servers.push(Shop::start(|builder| builder.trust(|_| true).intercept(check)).await);
     }
     let client = Node::builder().start().await.unwrap();
     let addresses: Vec<_> = servers.iter().map(|shop| shop.server.address()).collect();

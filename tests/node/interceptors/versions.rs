@@ -55,6 +55,7 @@ async fn calls_of_another_version_run_in_order_once_they_are_let_in() {
     for millis in ["0", "10"] {
         let server = Node::builder().listen("mem://?").intercept(wait).start().await.unwrap();
         let book = server.spawn(new::Book(Vec::new()));
+        crate::support::expose(&book);
         let client = Node::builder().start().await.unwrap();
         client.connect(server.address()).await.unwrap();
         let ledger: ActorRef<dyn old::Ledger> = client.resolve(book.id()).unwrap();

@@ -15,6 +15,8 @@ mod login;
 mod origin;
 #[cfg(feature = "pages")]
 mod pages;
+#[cfg(feature = "pages")]
+mod relogin;
 mod stream;
 mod transport;
 

@@ -20,7 +20,6 @@ use axum::{
     http::{Method, StatusCode, header::HOST},
     response::{IntoResponse, Response},
 };
-use futures_util::future::BoxFuture;
 use hyper::{ext::Protocol, upgrade::OnUpgrade};
 use hyper_util::rt::TokioIo;
 use tokio_tungstenite::{
@@ -32,11 +31,10 @@ use crate::{
     halves::{MESSAGE_LENGTH, split},
     login::Login,
     origin::Origins,
+    relogin::{FindLogin, PageLogin},
     stream::{Stream, config},
     transport::CARRIES,
 };
-
-type FindLogin = dyn Fn(Request<()>) -> BoxFuture<'static, LoginAnswer> + Send + Sync;
 
 /// A service for axum that accepts the WebSockets of nodes in web pages, as [guests](actor_transport::NodeBuilder::guests).
 ///
@@ -100,8 +98,12 @@ impl Pages {
     /// the page, too. A hook that takes longer than the handshake may take is dropped, and the page tries again. If the
     /// look-up can fail, use [`try_login`](Self::try_login).
     ///
-    /// The hook runs for each connection, so end those of a user with [`Node::dismiss_user`] at a logout. If that happens while
-    /// the hook runs for this user, it runs again. It is cloned for each run, like a handler of axum: keep its state in an `Arc`.
+    /// The hook runs for each connection, and again each minute with the same request. If it then refuses the page or finds
+    /// another user, the page is [dismissed](Node::dismiss). If it fails or takes over a minute, the connection stays. The
+    /// attached values stay those of the first answer.
+    ///
+    /// To end a user's connections at once, call [`Node::dismiss_user`] at a logout. If that happens during a page's login, the
+    /// hook runs again. It is cloned for each run, like a handler of axum: keep its state in an `Arc`.
     ///
     /// ```
     /// # use std::sync::Arc;
@@ -131,8 +133,8 @@ impl Pages {
 
     /// Sets a hook like that of [`login`](Self::login), which can also fail, for example while the store of sessions is down.
     ///
-    /// The page takes an error for an outage: it stays logged in and dials again, while its calls wait. The server logs the
-    /// error, and does not show it to the page. This hook replaces that of `login`.
+    /// The page takes an error for an outage: it stays logged in and dials again, while its calls wait. A page that is
+    /// connected stays so. The server logs the error, and does not show it to the page. This hook replaces that of `login`.
     ///
     /// ```
     /// # use std::{io, sync::Arc};
@@ -176,9 +178,8 @@ impl Pages {
         if let Some(origin) = origins.refused(request.headers()) {
             return Err((StatusCode::FORBIDDEN, format!("the origin `{origin}` is not allowed (see `Pages::origin`)")));
         }
-        let login = self.login.clone();
-        // The hook may run again, and only a request without its body can be cloned.
-        let request = request.map(drop);
+        // The hook runs again, and only a request without its body can be cloned.
+        let login = self.login.clone().map(|find| PageLogin::new(find, request.map(drop)));
         let node = self.node.clone();
         let remote = remote.to_owned();
         tokio::spawn(async move {
@@ -189,13 +190,14 @@ impl Pages {
                 config().read_buffer_size(4096).write_buffer_size(0).max_message_size(length).max_frame_size(length);
             let stream: Box<dyn Stream> = Box::new(TokioIo::new(stream));
             let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
-            let mut accept = node.accept(CARRIES.established(remote, split(socket), Proven::default())).as_page();
-            // A browser hides the status of a refused WebSocket. So the socket opens, and the login is part of the nodes' handshake.
-            if let Some(find) = login {
-                accept = accept.login(Arc::new(move || find(request.clone())));
+            let accept = node.accept(CARRIES.established(remote, split(socket), Proven::default())).as_page();
+            // A connection must not keep the node open.
+            drop(node);
+            match login {
+                Some(login) => login.serve(accept).await,
+                // The node reports a refusal itself.
+                None => drop(accept.await),
             }
-            // The node reports a refusal itself.
-            let _ = accept.await;
         });
         Ok(response)
     }

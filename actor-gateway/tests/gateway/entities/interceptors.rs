@@ -35,7 +35,7 @@ fn log() -> (impl Interceptor, mpsc::UnboundedReceiver<String>) {
         async move {
             let ended = call.run().await;
             let error = ended.error_type().and_then(|error| error.rsplit("::").next());
-            let parts = [call.user(), call.key().or(call.name()), Some(call.method().method()), error];
+            let parts = [call.user(), call.key(), Some(call.method().method()), error];
             drop(lines.send(parts.map(|part| part.unwrap_or("-")).join(" ")));
             Ok(ended)
         }
@@ -45,7 +45,7 @@ fn log() -> (impl Interceptor, mpsc::UnboundedReceiver<String>) {
 
 async fn start(builder: NodeBuilder) -> (Node, Web) {
     let node = builder.entities::<Board>(MemoryStore::new()).start().await.unwrap();
-    let web = Web::of(Gateway::new(&node).expose_entities::<Board>("boards")).await;
+    let web = Web::of(super::boards(&node).admit(super::anyone)).await;
     (node, web)
 }
 
@@ -135,6 +135,11 @@ impl Vault {
     }
 }
 
+fn vaults(node: &Node) -> Gateway {
+    let gateway = Gateway::new(node).expose_entities::<Vault>("vaults").admit(super::anyone);
+    gateway.expose_methods("vaults", ["clearance", "is_locked", "alarms"])
+}
+
 #[tokio::test]
 async fn a_live_value_gets_the_values_that_were_attached_to_its_own_subscription() {
     let attach = async |mut call: Intercepted| {
@@ -142,7 +147,7 @@ async fn a_live_value_gets_the_values_that_were_attached_to_its_own_subscription
         Ok(call.run().await)
     };
     let node = Node::builder().intercept(attach).entities::<Vault>(MemoryStore::new()).start().await.unwrap();
-    let web = Web::of(Gateway::new(&node).expose_entities::<Vault>("vaults")).await;
+    let web = Web::of(vaults(&node)).await;
     let mut high = Events::open(web, get("/vaults/a/clearance", "high")).await;
     let mut low = Events::open(web, get("/vaults/a/clearance", "low")).await;
     assert_eq!([high.data().await, low.data().await], [r#""high""#, r#""low""#]);
@@ -152,10 +157,11 @@ async fn a_live_value_gets_the_values_that_were_attached_to_its_own_subscription
 async fn a_bearer_token_stays_on_its_node_and_an_exposed_reference_keeps_its_own() {
     let tokens = Arc::new(Mutex::new(Vec::new()));
     let seen = tokens.clone();
-    let backend = Node::builder().listen("tcp://127.0.0.1:0").intercept(move |mut call: Intercepted| {
-        seen.lock().unwrap().push([call.credential(), call.user()].map(|text| text.unwrap_or("-")).join(" "));
-        async move { Ok(call.run().await) }
-    });
+    let backend =
+        Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).intercept(move |mut call: Intercepted| {
+            seen.lock().unwrap().push([call.credential(), call.user()].map(|text| text.unwrap_or("-")).join(" "));
+            async move { Ok(call.run().await) }
+        });
     let backend = backend.start().await.unwrap();
     backend.register("vault", &backend.spawn(Vault)).unwrap();
     let node = Node::builder().intercept(log_in).start().await.unwrap();
@@ -170,6 +176,58 @@ async fn a_bearer_token_stays_on_its_node_and_an_exposed_reference_keeps_its_own
         assert_eq!(ask(web, post(&format!("/{name}/knock"), "anna.1"), "").await.0, 200);
     }
     assert_eq!(*tokens.lock().unwrap(), ["- anna", "own anna", "renewed anna"]);
+}
+
+async fn guard_admin(mut call: Intercepted) -> Result<Ended, Rejection> {
+    if call.is_for("admin") { Err(Rejection::unauthorized("only for root")) } else { Ok(call.run().await) }
+}
+
+#[tokio::test]
+async fn a_guard_knows_the_name_under_which_an_actor_is_exposed_however_it_is_reached() {
+    let node = Node::builder().listen("mem://?").intercept(guard_admin).start().await.unwrap();
+    let vault = node.spawn(Vault);
+    node.register("vault", &vault).unwrap();
+    node.register("open", &node.spawn(Vault)).unwrap();
+    let client = Node::builder().start().await.unwrap();
+    let service: ActorRef<Vault> = client.service(node.address(), "vault").unwrap();
+    service.knock().await.unwrap();
+    let web = Web::of(Gateway::new(&node).expose("open").expose("vault").expose_actor("admin", &vault)).await;
+    for (name, status) in [("admin", 403), ("vault", 403), ("open", 200)] {
+        assert_eq!(ask(web, post(&format!("/{name}/knock"), "any"), "").await.0, status, "{name}");
+    }
+    assert!(service.knock().await.unwrap_err().to_string().contains("only for root"));
+}
+
+#[tokio::test]
+async fn a_guard_knows_the_name_of_a_function_that_returns_another_actor_each_time() {
+    let node = Node::builder().intercept(guard_admin).start().await.unwrap();
+    let spawner = node.clone();
+    let web = Web::of(Gateway::new(&node).expose_found("admin", move || Some(spawner.spawn(Vault)))).await;
+    assert_eq!(ask(web, post("/admin/knock", "any"), "").await.0, 403);
+}
+
+#[tokio::test]
+async fn a_guard_knows_the_name_of_exposed_entities() {
+    let builder = Node::builder().intercept(guard_admin).entities::<Vault>(MemoryStore::new());
+    let node = builder.entities::<Board>(MemoryStore::new()).start().await.unwrap();
+    let gateway = vaults(&node).expose_entities::<Vault>("admin").expose_methods("admin", ["is_locked"]);
+    let web = Web::of(gateway.expose_entities::<Board>("boards").expose_methods("boards", ["total"])).await;
+    for (path, status) in [("/admin/a/is_locked", 403), ("/vaults/a/is_locked", 403), ("/boards/a/total", 200)] {
+        assert_eq!(ask(web, get(path, "any"), "").await.0, status, "{path}");
+    }
+    let live = get("/admin/a/is_locked", "any").header("accept", "text/event-stream");
+    assert_eq!(ask(web, live, "").await.0, 403);
+}
+
+#[tokio::test]
+async fn an_exposed_reference_to_an_own_actor_runs_its_guard() {
+    let node = Node::builder().entities::<Vault>(MemoryStore::new()).start().await.unwrap();
+    let refuse = async |_: Intercepted| Err(Rejection::unauthorized("closed"));
+    for vault in [node.spawn(Vault), node.entity("a")] {
+        let gateway = Gateway::new(&node).expose_actor("vault", &ActorRef::with_interceptor(&vault, refuse));
+        let web = Web::of(gateway.expose_methods("vault", ["knock"]).admit(super::anyone)).await;
+        assert_eq!(ask(web, post("/vault/knock", "any"), "").await.0, 403);
+    }
 }
 
 #[tokio::test]
@@ -208,7 +266,7 @@ async fn a_shutdown_lets_a_call_finish_that_waits_in_an_interceptor() {
 #[tokio::test]
 async fn a_logout_ends_the_streams_of_a_user_whom_an_interceptor_has_named() {
     let node = Node::builder().intercept(log_in).entities::<Vault>(MemoryStore::new()).start().await.unwrap();
-    let gateway = Gateway::new(&node).expose_entities::<Vault>("vaults").serve("127.0.0.1:0").await.unwrap();
+    let gateway = vaults(&node).serve("127.0.0.1:0").await.unwrap();
     let web = Web(gateway.address());
     let mut open = Vec::new();
     for (method, token) in [("is_locked", "anna.1"), ("alarms", "anna.2"), ("is_locked", "ben.1")] {

@@ -42,6 +42,7 @@ pub(crate) async fn let_in(inner: &Arc<Inner>, call: InterceptedCall, header: He
 async fn pass(inner: &Arc<Inner>, call: InterceptedCall, header: Header) -> Result<LetIn, SystemError> {
     let mut passage = Passage::new(inner, call, header, None);
     passage.count();
+    passage.remember_names();
     let mut rest = Rest { passage: Some(passage), is_waiting: true };
     let step = poll_fn(|cx| rest.passage.as_mut().map_or(Poll::Pending, |passage| passage.poll(cx))).await;
     rest.is_waiting = false;

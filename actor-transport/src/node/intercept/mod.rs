@@ -7,10 +7,12 @@
 //! | `served.rs` | the calls and messages of peers |
 //! | `versions.rs` | asks a peer for its version of a method, once its call is let in |
 //! | `entry.rs` | the other ways into a node: its gateways, and subscriptions to live values |
+//! | `names.rs` | the names by which interceptors know an actor |
 //! | `outgoing.rs` | the calls of a reference with interceptors |
 
 pub(crate) mod entry;
 mod lines;
+pub(crate) mod names;
 pub(crate) mod outgoing;
 mod passage;
 pub(crate) mod served;
@@ -22,11 +24,11 @@ use std::sync::{
 };
 
 use actor_core::{
-    __intercept::{Directory, InterceptedCall, InterceptingSystem, Interceptors, Repeats, TargetName},
+    __intercept::{InterceptedCall, InterceptingSystem, Interceptors, Repeats},
     ActorId, MethodInfo, MethodTypes,
 };
 
-use self::lines::Lines;
+use self::{lines::Lines, names::NameSources};
 use super::{Inner, Node};
 
 /// The interceptors of a node, and the calls that are in them or in those of its references.
@@ -40,6 +42,7 @@ pub(crate) struct Intercepting {
     leaving: Arc<Lines>,
     /// The number of calls and messages whose interceptors a shutdown has to wait for.
     unfinished: AtomicUsize,
+    pub(crate) name_sources: NameSources,
 }
 
 impl Intercepting {
@@ -71,16 +74,6 @@ impl Inner {
         let interceptors = self.intercepting.of_node.clone().unwrap_or_default();
         let directory = self.clone();
         InterceptedCall { interceptors, method, types, target, directory, arguments_length, repeats: Repeats::Served }
-    }
-}
-
-impl Directory for Inner {
-    fn name_of(&self, actor: &ActorId) -> TargetName {
-        match self.extensions.route(actor) {
-            Some(route) => route.name_of(actor),
-            None if actor.node() == self.id => TargetName { name: self.kept.name_of(actor.instance()), key: None },
-            None => TargetName::default(),
-        }
     }
 }
 

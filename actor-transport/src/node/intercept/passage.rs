@@ -122,6 +122,11 @@ impl Passage {
         self.interception.header()
     }
 
+    /// Keeps the present names of the actor for the interceptors that run after a wait.
+    pub(super) fn remember_names(&self) {
+        self.interception.remember_names();
+    }
+
     pub(super) fn is_finished(&self) -> bool {
         self.interception.is_finished()
     }

@@ -70,11 +70,8 @@ pub(crate) fn intercept(
         Ok(CalledMethod { target: CallTarget::Actor(actor), .. }) => Some(actor),
         _ => None,
     };
-    let target = match actor {
-        // An entity has an id of its own, which leads to its key. Its number on this node does not.
-        Some(actor) if actor.actor_id().node() != inner.id => *actor.actor_id(),
-        _ => ActorId::new(inner.id, call.instance),
-    };
+    // The call's number may be that of one name, or of an entity. Only the actor's own id leads to all its names, and to its key.
+    let target = actor.map_or(ActorId::new(inner.id, call.instance), |actor| *actor.actor_id());
     let waits = !method.is_urgent() && actor.is_none_or(|actor| actor.keeps_order());
     let order = Order { key: link.line_of(call.instance), waits, bytes: 0 };
     let types = callee.as_ref().ok().map(|callee| callee.types);
@@ -162,6 +159,7 @@ impl ServedCall {
             }));
             return running;
         };
+        self.passage.remember_names();
         if let Err(error) = waiting.prepare_wait(&self.link) {
             self.refuse(error);
         }
@@ -243,6 +241,8 @@ impl WaitingCall {
 fn tie_to_user(link: &PeerLink, mut header: Header, user: Option<String>) -> Result<Header, SystemError> {
     if user.is_some() {
         link.set_user(&mut header, user.as_deref())?;
+    } else {
+        link.mark_if_without_user(&mut header)?;
     }
     Ok(header)
 }
