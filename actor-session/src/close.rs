@@ -230,9 +230,6 @@ pub enum Goodbye {
     /// The peer broke the protocol or was unreachable. The text says how.
     #[error("{0}")]
     Protocol(Box<str>),
-    /// The node's user has logged out. If that node connects again, it is a new guest.
-    #[error("the user has logged out")]
-    Logout,
     /// A code from a later version of the protocol.
     #[error("code {code}: {text}")]
     Other {
@@ -255,7 +252,6 @@ impl Goodbye {
             2 => Self::Duplicate,
             3 => Self::DeclaredDead,
             4 => Self::Protocol(text.into()),
-            5 => Self::Logout,
             code => Self::Other { code, text: text.into() },
         }
     }
@@ -268,7 +264,6 @@ impl Goodbye {
             Self::Duplicate => (2, ""),
             Self::DeclaredDead => (3, ""),
             Self::Protocol(text) => (4, clip(text, GOODBYE_TEXT_LENGTH_MAX)),
-            Self::Logout => (5, "the user has logged out"),
             Self::Other { code, text } => (*code, clip(text, GOODBYE_TEXT_LENGTH_MAX)),
         }
     }

@@ -21,12 +21,31 @@ thread_local! {
 
 /// The names of entities, by the first part of their ids. For actor systems.
 #[derive(Debug, Clone, Default)]
-pub struct EntityNames(BTreeMap<NodeId, Box<str>>);
+pub struct EntityNames {
+    names: BTreeMap<NodeId, Box<str>>,
+    /// `true` if the bytes that these names belong to may be sent to other nodes.
+    is_for_peers: bool,
+}
 
 impl EntityNames {
     /// Runs `encode`, and returns the names of the entities whose references it has encoded.
     pub fn collect<R>(encode: impl FnOnce() -> R) -> (R, Self) {
-        let _restore = Restore::replace(&COLLECTED, Self::default());
+        Self::default().fill(encode)
+    }
+
+    /// Does what [`collect`](Self::collect) does, for bytes that may be sent to other nodes as they are.
+    pub fn collect_for_peers<R>(encode: impl FnOnce() -> R) -> (R, Self) {
+        Self { is_for_peers: true, ..Self::default() }.fill(encode)
+    }
+
+    /// Returns `true` while [`collect_for_peers`](Self::collect_for_peers) is running.
+    #[must_use]
+    pub fn are_for_peers() -> bool {
+        COLLECTED.try_with(|names| names.borrow().as_ref().is_some_and(|names| names.is_for_peers)).unwrap_or(false)
+    }
+
+    fn fill<R>(self, encode: impl FnOnce() -> R) -> (R, Self) {
+        let _restore = Restore::replace(&COLLECTED, self);
         let result = encode();
         (result, COLLECTED.try_with(RefCell::take).ok().flatten().unwrap_or_default())
     }
@@ -34,7 +53,7 @@ impl EntityNames {
     /// Reports an encoded reference to [`collect`](Self::collect). Calls `name` only if that is running.
     pub fn note(id: NodeId, name: impl FnOnce() -> Option<String>) {
         let is_new =
-            |names: &RefCell<Option<Self>>| names.borrow().as_ref().is_some_and(|names| !names.0.contains_key(&id));
+            |names: &RefCell<Option<Self>>| names.borrow().as_ref().is_some_and(|names| !names.names.contains_key(&id));
         if COLLECTED.try_with(is_new).unwrap_or(false)
             && let Some(name) = name()
         {
@@ -48,7 +67,7 @@ impl EntityNames {
 
     /// Adds a name.
     pub fn insert(&mut self, id: NodeId, name: &str) {
-        self.0.insert(id, name.into());
+        self.names.insert(id, name.into());
     }
 
     /// Adds all names of a table.
@@ -63,21 +82,21 @@ impl EntityNames {
     /// Returns the encoded table, or `None` if there are no names.
     #[must_use]
     pub fn to_table(&self) -> Option<NameTable> {
-        if self.0.is_empty() {
+        if self.names.is_empty() {
             return None;
         }
         let mut bytes = Vec::new();
-        let mut index = Vec::with_capacity(self.0.len() * ENTRY_LENGTH);
+        let mut index = Vec::with_capacity(self.names.len() * ENTRY_LENGTH);
         // Messages and records are far shorter than 4 GiB.
         let number = |length: usize| u32::try_from(length).unwrap_or(u32::MAX).to_le_bytes();
-        for (id, name) in &self.0 {
+        for (id, name) in &self.names {
             bytes.extend_from_slice(name.as_bytes());
             index.extend(id.to_bits().to_be_bytes());
             index.extend(number(bytes.len()));
         }
         let names_length = bytes.len();
-        bytes.extend([&index[..], &number(names_length), &number(self.0.len()), MAGIC].concat());
-        Some(NameTable { bytes: bytes.into(), names_length, count: self.0.len() })
+        bytes.extend([&index[..], &number(names_length), &number(self.names.len()), MAGIC].concat());
+        Some(NameTable { bytes: bytes.into(), names_length, count: self.names.len() })
     }
 }
 

@@ -29,8 +29,6 @@ pub struct RareFields {
     /// `true` if the calling method has had a reply from the same actor, and passes its own deadline on. An overloaded actor
     /// refuses other calls in its place.
     pub is_follow_up: bool,
-    /// Tells a node under which of its logins the first attempt of a repeated call was made. It is not sent.
-    pub login_stamp: Option<u64>,
     /// The interceptors of the reference through which the call is made. They are not sent.
     pub interceptors: Option<LocalOption>,
     /// The id in `once` as it has arrived, once that was tied to a user. An interceptor may name another one. It is not sent.

@@ -73,8 +73,14 @@ fn token(token: &'static str) -> impl Interceptor {
 
 /// Starts a server for guests, and returns it with a client's reference to one of its wallets.
 async fn start(build: impl FnOnce(NodeBuilder) -> NodeBuilder) -> (Node, ActorRef<Wallet>) {
-    let wallets = Entities::new(MemoryStore::new()).open_to_guests();
-    let server = build(Node::builder().listen("mem://?").guests().entities::<Wallet>(wallets)).start().await.unwrap();
+    let wallets = Entities::new(MemoryStore::new()).open_to_guests().guest_methods([
+        "pay",
+        "neighbour",
+        "total",
+        "statement",
+        "payments",
+    ]);
+    let server = build(Node::builder().listen("mem://?").entities::<Wallet>(wallets)).start().await.unwrap();
     let client = Node::builder().start().await.unwrap();
     client.connect(server.address()).await.unwrap();
     (server, client.entity("shared"))
@@ -106,8 +112,14 @@ async fn an_idempotency_key_belongs_to_the_user_who_is_named_last() {
     let mut totals = Vec::new();
     // The hook of the first server, and the interceptor of the second, name the same users.
     for has_interceptor in [false, true] {
-        let wallets = Entities::new(store.clone()).open_to_guests();
-        let builder = Node::builder().listen("mem://?").guests().entities::<Wallet>(wallets).admit(move |call| {
+        let wallets = Entities::new(store.clone()).open_to_guests().guest_methods([
+            "pay",
+            "neighbour",
+            "total",
+            "statement",
+            "payments",
+        ]);
+        let builder = Node::builder().listen("mem://?").entities::<Wallet>(wallets).admit(move |call| {
             let (user, _) = call.credential().and_then(|token| token.split_once('.')).ok_or("log in")?;
             Ok::<_, &str>(call.user(if has_interceptor { "anybody" } else { user }))
         });
@@ -274,4 +286,13 @@ async fn a_live_value_keeps_the_pause_of_a_rate_limit() {
     server.entity::<Wallet>("shared").pay(1).await.unwrap();
     assert_eq!(totals.next().await.unwrap().unwrap(), 1);
     assert!((60 * SECOND..61 * SECOND).contains(&begun.elapsed()), "{:?}", begun.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guarded_reference_to_an_entity_of_this_node_cannot_be_encoded() {
+    let node = Node::builder().entities::<Wallet>(MemoryStore::new()).start().await.unwrap();
+    let wallet = node.entity::<Wallet>("anna");
+    serde_json::to_string(&wallet).unwrap();
+    let error = serde_json::to_string(&ActorRef::with_interceptor(&wallet, log_in)).unwrap_err();
+    assert!(error.to_string().contains("`NodeBuilder::intercept`"), "{error}");
 }

@@ -31,6 +31,7 @@ mod frozen_owner;
 mod generic_methods;
 mod group_balance;
 mod guest_entities;
+mod guest_methods;
 mod guest_references;
 mod handshakes;
 mod hosts;
@@ -57,6 +58,7 @@ mod standalone;
 mod stop_always;
 mod stopping_entities;
 mod tls;
+mod trust;
 mod types;
 #[cfg(unix)]
 mod unix;

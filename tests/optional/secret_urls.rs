@@ -1,13 +1,15 @@
-//! No error, log line, span or snapshot shows the query or the password of a URL.
+//! No error, log line, span, snapshot or reference shows the query or the password of a URL.
 
 use std::{fmt::Debug, time::Duration};
 
 use async_trait::async_trait;
 use distributed_actor::{
-    ActorRef, Address, Node,
+    ActorRef, Address, MemoryStore, Node, Streaming, distributed_actor,
+    intercept::Intercepted,
     snapshot::SnapshotRequest,
     transport::{Connection, Listener, Transport, TransportError, WebSocketTransport},
 };
+use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,
@@ -53,7 +55,6 @@ async fn assert_hidden_in_errors(url: &str) {
         let Ok(worker) = worker else { continue };
         assert_hidden(worker.halve(2).timeout(Duration::from_millis(100)).await.unwrap_err());
     }
-    client.log_out(url).await;
     assert_hidden((client.snapshot(&SnapshotRequest::new()), client.health(), &client));
 }
 
@@ -124,4 +125,82 @@ async fn a_connection_and_its_loss_are_shown_without_the_token() {
     assert_hidden(worker.halve(2).await.unwrap_err());
     assert!(log.text().contains("server.address"));
     assert_hidden(log.text());
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Keeper(Option<ActorRef<Worker>>);
+
+#[distributed_actor]
+impl Keeper {
+    #[distributed]
+    fn keep(&mut self, worker: ActorRef<Worker>) -> ActorRef<Worker> {
+        self.0.insert(worker).clone()
+    }
+
+    #[distributed]
+    fn kept(&self) -> Option<ActorRef<Worker>> {
+        self.0.clone()
+    }
+
+    #[distributed]
+    fn all_kept(&self) -> Streaming<ActorRef<Worker>> {
+        Streaming::from_iter(self.0.clone())
+    }
+}
+
+/// Returns each kind of reference with a secret address, and the same one without the secrets.
+fn backends(node: &Node) -> [(ActorRef<Worker>, ActorRef<Worker>); 2] {
+    let secret = "quoting://anna:sesame@host:1/path?token=sesame";
+    let public = "quoting://host:1/path";
+    [
+        (node.service(secret, "worker").unwrap(), node.service(public, "worker").unwrap()),
+        (node.replicas(secret, "worker").unwrap(), node.replicas(public, "worker").unwrap()),
+    ]
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reference_leaves_its_node_without_the_secrets_of_its_addresses() {
+    let server = Node::builder().listen("mem://?").trust(|_| true).transport(Quoting);
+    let server = server.entities::<Keeper>(MemoryStore::new()).start().await.unwrap();
+    let client = Node::builder().trust(|_| true).transport(Quoting).start().await.unwrap();
+    let keeper = server.spawn(Keeper::default());
+    server.register("keeper", &keeper).unwrap();
+    let remote: ActorRef<Keeper> = client.lookup(server.address(), "keeper").await.unwrap();
+    for (secret, public) in backends(&server) {
+        keeper.keep(secret.clone()).await.unwrap();
+        assert_eq!(remote.kept().await.unwrap().unwrap().id(), public.id());
+        assert_eq!(remote.all_kept().await.unwrap().next().await.unwrap().unwrap().id(), public.id());
+        // A stored result is sent to any node that repeats its call.
+        let stored = server.entity::<Keeper>("a").keep(secret).exactly_once().await.unwrap();
+        assert_eq!(stored.id(), public.id());
+    }
+    for (secret, public) in backends(&client) {
+        remote.keep(secret).await.unwrap();
+        assert_eq!(keeper.kept().await.unwrap().unwrap().id(), public.id());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reference_keeps_its_secrets_within_its_node_and_in_a_state() {
+    let store = MemoryStore::new();
+    let start = async || Node::builder().transport(Quoting).entities::<Keeper>(store.clone()).start().await.unwrap();
+    for kind in 0..2 {
+        let node = start().await;
+        let secret = backends(&node)[kind].0.clone();
+        let id = *secret.id();
+        for keeper in [node.spawn(Keeper::default()), node.entity("a")] {
+            // An interceptor has the calls encoded.
+            let keeper = ActorRef::with_interceptor(&keeper, async |mut call: Intercepted| Ok(call.run().await));
+            assert_eq!(keeper.keep(secret.clone()).await.unwrap(), secret);
+            assert_eq!(keeper.all_kept().await.unwrap().next().await.unwrap().unwrap(), secret);
+        }
+        node.shutdown().await;
+
+        let node = start().await;
+        let loaded = node.entity::<Keeper>("a").kept().await.unwrap().unwrap();
+        assert_eq!(*loaded.id(), id);
+        let error = loaded.halve(2).await.unwrap_err().to_string();
+        assert!(error.contains("***@host:1/path?***"), "{error}");
+        node.shutdown().await;
+    }
 }

@@ -218,3 +218,20 @@ async fn a_refused_member_is_reported_on_both_sides_whichever_lacks_trust() {
         assert_eq!(first.cluster().view().alive(), 1);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_trusts_the_host_of_its_entities_asks_no_other_server_for_them() {
+    for seed in 0..8 {
+        let network = Network::seeded(seed);
+        let host = |builder: NodeBuilder| builder.entities::<Vault>(MemoryStore::new());
+        let bank = network.node_with(host).await;
+        let other = network.node_with(host).await;
+        let trusted = bank.id();
+        let shop = network.node_with(|builder| builder.trust(move |peer| peer.node() == trusted)).await;
+        for server in [&other, &bank] {
+            shop.connect(server.address()).await.unwrap();
+        }
+        assert_eq!(shop.entity::<Vault>("a").deposit().await, Ok(1));
+        assert_eq!(bank.entity::<Vault>("a").deposit().await, Ok(2), "seed {seed}");
+    }
+}

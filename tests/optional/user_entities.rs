@@ -43,23 +43,26 @@ impl Account {
 }
 
 async fn server() -> Node {
-    let accounts = Entities::new(MemoryStore::new()).open_to_guests().keys_max(KEYS_MAX);
+    let accounts = Entities::new(MemoryStore::new())
+        .open_to_guests()
+        .guest_methods(["order", "order_slowly", "present"])
+        .keys_max(KEYS_MAX);
     Node::builder().entities::<Account>(accounts).start().await.unwrap()
 }
 
 /// Connects a client as a guest, with a user or without one.
-async fn log_in(server: &Node, client: &Node, user: Option<&str>) {
+async fn log_in(server: &Node, client: &Node, user: Option<&str>) -> Result<(), SystemError> {
     let (near, far) = duplex(4096);
     let mut accept = server.accept(far).as_guest();
     if let Some(user) = user {
         accept = accept.user(user);
     }
-    tokio::try_join!(accept, client.connect_over(near)).unwrap();
+    tokio::join!(accept, client.connect_over(near)).1.map(drop)
 }
 
 async fn account_of(server: &Node, user: Option<&str>) -> (Node, ActorRef<Account>) {
     let client = Node::builder().start().await.unwrap();
-    log_in(server, &client, user).await;
+    log_in(server, &client, user).await.unwrap();
     let account = client.entity("anna");
     (client, account)
 }
@@ -124,7 +127,8 @@ async fn a_call_whose_reply_was_lost_is_repeated_only_as_its_own_user() {
             Ok(count) => assert_eq!((next, count), ("anna", 1)),
             Err(error) => assert!(next == "bert" && error.to_string().contains("another user"), "{error}"),
         }
-        assert_eq!(order(&account, 0).await, Ok((next.into(), 2)));
+        tab.jar().user = Some("anna");
+        assert_eq!(order(&account, 0).await, Ok(("anna".into(), 2)));
     }
 }
 
@@ -138,13 +142,13 @@ async fn a_call_that_waits_for_a_given_connection_runs_only_as_its_own_user() {
         sleep(Duration::from_secs(1)).await;
         let come_back = async {
             sleep(Duration::from_secs(2)).await;
-            log_in(&server, &client, Some(next)).await;
+            if let Err(error) = log_in(&server, &client, Some(next)).await {
+                assert!(next == "bert" && error.to_string().contains("another user"), "{error}");
+                sleep(Duration::from_secs(1)).await;
+                log_in(&server, &client, Some("anna")).await.unwrap();
+            }
         };
-        match tokio::join!(order(&account, 1), come_back).0 {
-            Ok((user, _)) => assert_eq!([&user, next], ["anna"; 2]),
-            Err(error) => assert!(next == "bert" && error.to_string().contains("another user"), "{error}"),
-        }
-        assert_eq!(order(&account, 2).await.unwrap().0, next);
+        assert_eq!(tokio::join!(order(&account, 1), come_back).0, Ok(("anna".into(), 2)));
     }
 }
 
@@ -177,7 +181,8 @@ async fn users_who_log_in_and_out_at_random_get_only_the_results_of_their_own_ke
             let ((client, account), user) = &mut tabs[random % 3];
             let Some(name) = *user else {
                 *user = Some(USERS[(random >> 8) % 3]);
-                log_in(&server, client, *user).await;
+                client.shutdown().await;
+                (*client, *account) = account_of(&server, *user).await;
                 continue;
             };
             if (random >> 16).is_multiple_of(4) {

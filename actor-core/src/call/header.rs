@@ -105,7 +105,6 @@ impl Header {
             self.with_rare(|rare| {
                 rare.credential = None;
                 rare.once = None;
-                rare.login_stamp = None;
                 rare.is_json = false;
                 rare.is_follow_up = false;
                 rare.interceptors = None;

@@ -318,7 +318,7 @@ impl OnceReply {
         }
         let mut buffer = EncodeBuffer::new();
         // The result is dropped before it is decoded, and with it what knows the names of its entities.
-        let (encoded, names) = EntityNames::collect(|| encode(&mut buffer));
+        let (encoded, names) = EntityNames::collect_for_peers(|| encode(&mut buffer));
         if let Some(table) = names.to_table() {
             buffer.put_slice(table.bytes());
         }

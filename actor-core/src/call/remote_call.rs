@@ -89,7 +89,6 @@ impl RemoteCall {
             is_json: _,
             is_live: _,
             is_follow_up: _,
-            login_stamp: _,
             interceptors: _,
             untied_once: _,
         } = self.rare.as_deref().cloned().unwrap_or_default();
@@ -194,7 +193,7 @@ pub struct CallHeader {
     timeout: Duration,
     /// The metadata travels among these links.
     chain: Vec<ChainLink>,
-    /// The trace, the caller's types and the credential. Released systems expect no further field.
+    /// The trace, the caller's types and the credential. A further field would change the encoding.
     #[serde(rename = "trace")]
     options: Option<String>,
 }

@@ -64,9 +64,6 @@ pub trait Internals<S: ActorSystem> {
     /// Returns `true` if the node has learned that a remote actor has ended, or has lost that actor's node.
     fn knows_as_gone(&self, id: &S::ActorId) -> bool;
 
-    /// Returns the number by which the node knows under which of its logins a call is made now.
-    fn login_stamp(&self) -> u64;
-
     /// Returns a guard for a weak reference to a service or an entity. While it lives, the node remembers which name
     /// the id stands for.
     fn hold_name(&self, id: &S::ActorId) -> Option<Hold>;

@@ -4,7 +4,7 @@ use actor_wire::{NetworkError, NodeId, SystemError, Terminated};
 
 use super::{Leaving, Session};
 use crate::{
-    close::{ALL_ANSWERED, CloseReason, Goodbye},
+    close::{ALL_ANSWERED, CloseReason},
     event::Event,
     frame::Frame,
     request::CallState,
@@ -20,7 +20,7 @@ impl Session {
     /// running, and one [`Event::Terminated`] for each watched actor of the peer. Replies to those calls are ignored.
     pub fn close(&mut self, why: &CloseReason, peer: NodeId) {
         let network = NetworkError::new(peer, why.to_string());
-        let (sent, unsent) = errors_of(why, network.clone(), peer);
+        let (sent, unsent) = errors_of(network.clone(), peer);
         self.end(&sent, unsent, &Terminated::NodeLost(network));
     }
 
@@ -109,10 +109,7 @@ impl Session {
 }
 
 /// Returns the errors of the requests that were sent when a session ends, and of those that were not.
-pub(super) fn errors_of(why: &CloseReason, network: NetworkError, peer: NodeId) -> (SystemError, SystemError) {
-    let unsent = match why {
-        CloseReason::OwnGoodbye(Goodbye::Logout) => SystemError::Unauthorized { why: "the user has logged out".into() },
-        _ => SystemError::Connect { address: peer.to_string().into(), why: network.to_string().into() },
-    };
+pub(super) fn errors_of(network: NetworkError, peer: NodeId) -> (SystemError, SystemError) {
+    let unsent = SystemError::Connect { address: peer.to_string().into(), why: network.to_string().into() };
     (SystemError::Network(network), unsent)
 }

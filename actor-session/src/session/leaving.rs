@@ -186,7 +186,7 @@ impl Session {
         if unconfirmed.is_empty() && queued.is_empty() {
             return Vec::new();
         }
-        let (sent, unsent) = errors_of(why, NetworkError::new(peer, why.to_string()), peer);
+        let (sent, unsent) = errors_of(NetworkError::new(peer, why.to_string()), peer);
         let mut lost: Vec<_> = unconfirmed.into_iter().map(|cast| (cast, &sent)).collect();
         lost.extend(queued.into_iter().map(|cast| ((cast.instance, &*cast.method.name), &unsent)));
         // Casts to the node itself are no messages of a user.

@@ -22,7 +22,6 @@ fn frames_behind_the_peers_goodbye_do_no_harm() {
             let Some(Event::Goodbye(goodbye)) = raw.event() else { panic!("no goodbye") };
             let text = match code {
                 0..=3 => "",
-                5 => "the user has logged out",
                 _ => "why",
             };
             assert_eq!(goodbye.to_wire(), (code, text));

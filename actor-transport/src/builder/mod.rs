@@ -149,13 +149,17 @@ impl NodeBuilder {
     /// A server that this node has dialed is a guest with two differences. This node's calls carry their user and metadata to it.
     /// And this node dials the addresses that it gives for services, and for nodes that are not known here.
     ///
+    /// The hook is also asked about the servers that this node dials. A later call of this method replaces it.
+    ///
     /// # Rare cases
     /// - Two nodes that do not trust each other can call each other. Each dials a connection of its own, and a callback is valid
     ///   only on the connection that it came over.
     /// - This node reaches a guest by the references that it has passed, or by a [`lookup`](Node::lookup) or a
     ///   [`service`](Node::service) at its connection. A service that has other addresses, too, cannot send it references to
     ///   the actors of guests.
-    /// - A weak reference holds no right. Nor does a reference in a stream's item that stays unread for a minute.
+    /// - Only a listener knows the Unix user of its peer, so the members of a cluster cannot trust each other by that.
+    /// - A weak reference holds no right. Nor does a reference in a stream's item that stays unread for a minute. But a dialed
+    ///   server keeps its right to a callback while it watches that, as a `Group` does.
     /// - While items of a guest's stream wait for their reader, the references that it drops still count for its limit.
     /// - For `exactly_once`, all guests without a user count as one user, and share their keys. So let them use random keys.
     ///
@@ -196,7 +200,7 @@ impl NodeBuilder {
     /// ```
     /// # use actor_transport::Node;
     /// let public = Node::builder().listen("tcp://127.0.0.1:5301").guests();
-    /// let builder = public.listen("unix:///run/shop/admin").trust(|_| true);
+    /// let builder = public.listen("unix:///run/shop/admin").trust(|peer| peer.user_id() == Some(0));
     /// ```
     #[must_use]
     pub fn guests(mut self) -> Self {

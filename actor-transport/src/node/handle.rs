@@ -308,6 +308,8 @@ impl Node {
     /// # Errors
     /// - [`SystemError::NameTaken`] if another actor has the name.
     /// - [`SystemError::WrongNode`] for a standalone actor or one of another node; [`SystemError::UnknownActor`] if it has ended.
+    /// - [`SystemError::Unauthorized`] if the reference has [interceptors](ActorRef::with_interceptor), which the calls of other
+    ///   nodes would go around. Guard the actor with [`NodeBuilder::intercept`](crate::NodeBuilder::intercept).
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/register.md"))]
     pub fn register<A: Callable<System = Self> + ?Sized>(
@@ -316,6 +318,7 @@ impl Node {
         actor: &ActorRef<A>,
     ) -> Result<(), SystemError> {
         self.refuse_if_standalone(actor)?;
+        ActorRef::refuse_if_guarded(actor)?;
         self.inner.register(&name.into(), actor.id())
     }
 

@@ -33,7 +33,6 @@ use super::{
     guests::Guests,
     intercept::Intercepting,
     link::memory::Memory,
-    own_logins::OwnLogins,
     runtimes::{Runtimes, before, runtime_has_ended},
 };
 use crate::{
@@ -97,7 +96,6 @@ impl Inner {
             connector,
             peers: Peers::default(),
             guests: Guests::default(),
-            own_logins: OwnLogins::default(),
             actors: Actors::new(kept.clone()),
             kept,
             lent: LentActors::default(),

@@ -16,7 +16,6 @@ pub(crate) mod handle;
 pub(crate) mod inner;
 pub(crate) mod intercept;
 pub(crate) mod link;
-pub(crate) mod own_logins;
 #[cfg_attr(target_family = "wasm", path = "page_runtime.rs")]
 pub(crate) mod own_runtime;
 pub(crate) mod runtimes;
@@ -59,7 +58,6 @@ use self::{
         closing::ConnectionEnd, memory::Memory, session_order::SessionOrder, shared_session::SharedSession,
         writer_turns::WriterTurns,
     },
-    own_logins::{OwnLogins, Stamp},
     runtimes::Runtimes,
     standalone::Standalone,
 };
@@ -84,7 +82,6 @@ use crate::{Address, Limits, protocol::SessionToken, transport::Receiver};
 /// | reach other nodes | [`connect`](Self::connect), [`introduce`](Self::introduce), [`peers`](Self::peers), [`watch_node`](Self::watch_node), [`cluster`](Self::cluster) |
 /// | use a connection that you have already | [`connect_over`](Self::connect_over), [`accept`](Self::accept) |
 /// | disconnect guests and users | [`dismiss`](Self::dismiss), [`dismiss_user`](Self::dismiss_user) |
-/// | end its own login at a server | [`log_out`](Self::log_out) |
 /// | call an entity (feature `entities`) | [`entity`](Self::entity) |
 /// | manage stored entities | [`entity_keys`](Self::entity_keys), [`export_entity`](Self::export_entity), [`import_entity`](Self::import_entity), [`delete_entity`](Self::delete_entity), [`stored_entities`](Self::stored_entities) |
 /// | check the node's health | [`health`](Self::health), [`is_ready`](Self::is_ready), [`readiness`](Self::readiness), [`not_ready`](Self::not_ready), [`diagnose`](Self::diagnose) |
@@ -144,7 +141,6 @@ pub(crate) struct Inner {
     pub(crate) connector: Connector,
     pub(crate) peers: Peers,
     pub(crate) guests: Guests,
-    pub(crate) own_logins: OwnLogins,
     pub(crate) actors: Actors,
     /// Actors that are registered or retained.
     pub(crate) kept: Arc<KeptActors>,
@@ -210,15 +206,11 @@ pub(crate) struct PeerLink {
     /// `false` until there is a connection.
     is_trusted: AtomicBool,
     session_order: SessionOrder,
-    /// No request in the link has an older stamp: see `own_logins/mod.rs`.
-    oldest_stamp: AtomicU64,
     pub(crate) inner: Arc<Inner>,
     /// The peer's identity, once there is a connection.
     pub(crate) identity: OnceLock<PeerIdentity>,
     /// The maker of the connection, this node's end of it, and the peer's token for its session.
     origin: OnceLock<(MadeBy, Side, Option<SessionToken>)>,
-    /// The address through which this node has logged in, and the stamp of that dial.
-    dialed: OnceLock<(Address, Stamp)>,
     /// This node's token, until the link is closed.
     token: Mutex<Option<OwnToken>>,
     /// The caller scope of calls that come from outside any actor of the peer.

@@ -290,10 +290,6 @@ impl Internals<Self> for Node {
         }
     }
 
-    fn login_stamp(&self) -> u64 {
-        self.inner.own_logins.stamp()
-    }
-
     fn hold_name(&self, id: &ActorId) -> Option<Hold> {
         let route = self.inner.extensions.route(id)?;
         let is_name = route.description(id).is_some();

@@ -140,6 +140,19 @@ impl Address {
         without_secrets(&self.text)
     }
 
+    /// Returns the address that other nodes may learn: this one without its login, its query and its fragment.
+    pub(crate) fn without_secrets(&self) -> Self {
+        // A file's name may contain any of the separators.
+        if self.scheme() == "unix" {
+            return self.clone();
+        }
+        let rest = without_login(self.rest());
+        let rest = rest.split(['?', '#']).next().unwrap_or_default();
+        // An address needs a rest, so that the peer can parse it.
+        let rest = if rest.is_empty() { "?" } else { rest };
+        Self { text: format!("{}://{rest}", self.scheme()).into(), scheme_length: self.scheme_length }
+    }
+
     /// Returns what [`server`](Self::server) returns, without a query and a login.
     pub(crate) fn shown_server(&self) -> (String, Option<u16>) {
         let shown = Self { text: self.shown().into(), scheme_length: self.scheme_length };
@@ -171,6 +184,23 @@ impl Address {
     pub(crate) fn through(&self) -> Option<actor_core::NodeId> {
         if self.scheme() == "relay" { self.rest().parse().ok() } else { None }
     }
+}
+
+/// Returns what follows the login in the text after a scheme.
+fn without_login(rest: &str) -> &str {
+    const SEPARATORS: [char; 3] = ['/', '?', '#'];
+    let Some((before, after)) = rest.split_once('@') else { return rest };
+    if let Some((authority, _)) = before.split_once(SEPARATORS) {
+        // The `@` belongs to the path or the query, unless a password contains the separator, as in `anna:ses/ame@host`.
+        let is_password = |(_, text): (&str, &str)| text.parse::<u16>().is_err() && !text.ends_with(']');
+        if !authority.rsplit_once(':').is_some_and(is_password) {
+            return rest;
+        }
+    }
+    // A password may contain `@`, too.
+    let authority = after.split(SEPARATORS).next().unwrap_or_default();
+    let host_start = authority.rfind('@').map_or(0, |at| at + 1);
+    after.get(host_start..).unwrap_or_default()
 }
 
 impl fmt::Display for Address {
@@ -348,6 +378,29 @@ mod tests {
             assert_eq!(parsed.hide_in(&format!("{parsed} is down")), format!("{shown} is down"));
             assert!(!parsed.shown_server().0.contains("ses"), "{address}");
             assert_eq!(parsed.to_string(), address);
+        }
+    }
+
+    #[test]
+    fn an_address_for_other_nodes_has_no_login_no_query_and_no_fragment() {
+        for (address, public) in [
+            ("ws://host:80/actors?token=sesame", "ws://host:80/actors"),
+            ("ws://host:80?token=sesame", "ws://host:80"),
+            ("ws://host:80/#sesame", "ws://host:80/"),
+            ("wss://host/?mail=a@b&token=sesame", "wss://host/"),
+            ("ws://anna:sesame@host:80/?mail=a@sesame", "ws://host:80/"),
+            ("nats://sesame@host/subject", "nats://host/subject"),
+            ("nats://anna:ses/ame@host:1/subject", "nats://host:1/subject"),
+            ("nats://anna:ses@ame@host:1/subject", "nats://host:1/subject"),
+            ("x+y://anna:ses?ame@host:1", "x+y://host:1"),
+            ("x://?sesame", "x://?"),
+        ] {
+            assert_eq!(address.parse::<Address>().unwrap().without_secrets(), public.parse().unwrap());
+        }
+        for plain in
+            ["tcp://[::1]:80", "ws://[::1]/a@b", "ws://host:80/a@b", "unix:///run/a@1#2", "mem://a:b", "mem://?"]
+        {
+            assert_eq!(plain.parse::<Address>().unwrap().without_secrets().as_str(), plain);
         }
     }
 

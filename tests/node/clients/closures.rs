@@ -146,8 +146,8 @@ async fn a_closure_that_fails_panics_or_hangs_is_called_again_and_its_error_is_r
 #[tokio::test(start_paused = true)]
 async fn a_copy_of_such_a_service_works_only_on_its_own_node() {
     let switch = Switch::default();
-    let _server = switch.server("switch://a").await;
-    let client = switch.client().await;
+    let _server = switch.trusting_server("switch://a").await;
+    let client = switch.builder().trust(|_| true).start().await.unwrap();
     let worker: ActorRef<Worker> = client.service(dial(&switch, "switch://a"), "worker").unwrap();
     assert_eq!(worker.same(worker.clone()).await.unwrap().halve(2).await, Ok(1));
     let error = worker.ask(worker.clone()).await.unwrap_err().to_string();

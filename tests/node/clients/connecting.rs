@@ -156,8 +156,8 @@ async fn join(
 
 #[tokio::test(start_paused = true)]
 async fn a_given_connection_carries_calls_both_ways_until_it_is_closed_and_another_one_takes_over() {
-    let host = Node::builder().start().await.unwrap();
-    let plugin = Node::builder().start().await.unwrap();
+    let host = Node::builder().trust(|_| true).start().await.unwrap();
+    let plugin = Node::builder().trust(|_| true).start().await.unwrap();
     for node in [&host, &plugin] {
         node.register("worker", &node.spawn(Worker::default())).unwrap();
     }

@@ -137,10 +137,11 @@ async fn a_quiet_given_connection_survives_an_outage_of_almost_four_seconds() {
 #[tokio::test(start_paused = true)]
 async fn a_new_connection_takes_over_from_one_that_the_client_has_closed() {
     let switch = Switch::default();
-    let client = Node::builder().start().await.unwrap();
+    let client = Node::builder().trust(|_| true).start().await.unwrap();
     let mut pairs = Vec::new();
     for _ in 0..40 {
-        let [server, _] = nodes().await;
+        let server = Node::builder().trust(|_| true).start().await.unwrap();
+        server.register("worker", &server.spawn(Worker::default())).unwrap();
         // The first connection has the opposite direction.
         let (of_client, of_server) = connect(&switch, "0", [&client, &server], Duration::MAX).await.unwrap();
         pairs.push((server, of_server, of_client));

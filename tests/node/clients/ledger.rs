@@ -36,7 +36,8 @@ impl Ledger {
 }
 
 pub(super) async fn ledger_at(switch: &Switch, address: &str, numbers: &Numbers) -> Node {
-    let node = switch.builder().listen(address).start().await.unwrap();
+    // Some tests stop the ledger from its client.
+    let node = switch.builder().trust(|_| true).listen(address).start().await.unwrap();
     node.register("ledger", &node.spawn(Ledger(numbers.clone()))).unwrap();
     node
 }

@@ -208,7 +208,7 @@ fn the_error_and_the_log_say_that_a_registered_actor_has_ended() {
 async fn reports_the_end() {
     let log = CapturedLog::start();
     let switch = Switch::default();
-    let (server, local) = switch.server("switch://a").await;
+    let (server, local) = switch.trusting_server("switch://a").await;
     let without_name = switch.builder().listen("switch://b").start().await.unwrap();
     switch.wiring().host = vec!["switch://b", "switch://a"];
     let service = |node: &Node, addresses: &[&str]| node.service::<Worker>(addresses, "worker").unwrap();

@@ -63,7 +63,7 @@ async fn a_protocol_is_found_as_a_service_and_on_its_own_node() {
 #[tokio::test(start_paused = true)]
 async fn a_copy_in_a_message_outlives_its_sender_and_the_server() {
     let switch = Switch::default();
-    let (third, _) = switch.server("switch://third").await;
+    let (third, _) = switch.trusting_server("switch://third").await;
     let keeper = third.spawn(Keeper(None));
     third.register("keeper", &keeper).unwrap();
     let sender = switch.client().await;
@@ -86,7 +86,7 @@ async fn a_monitor_reports_the_end_of_the_present_actor_and_the_reference_goes_o
     let switch = Switch::default();
     let worker: ActorRef<Worker> = switch.client().await.service("switch://a", "worker").unwrap();
     assert!(matches!(worker.terminated().await, Terminated::NodeLost(_)));
-    let (server, local) = switch.server("switch://a").await;
+    let (server, local) = switch.trusting_server("switch://a").await;
     assert_eq!(worker.stop().await, Terminated::Stopped);
     assert_eq!(local.terminated().await, Terminated::Stopped);
     assert_eq!(worker.terminated().await, Terminated::NoSuchActor);
@@ -107,7 +107,7 @@ async fn a_monitor_reports_the_end_of_the_present_actor_and_the_reference_goes_o
 #[tokio::test(start_paused = true)]
 async fn a_link_ties_an_actor_to_the_one_that_has_the_name() {
     let switch = Switch::default();
-    let (_server, local) = switch.server("switch://a").await;
+    let (_server, local) = switch.trusting_server("switch://a").await;
     let client = switch.client().await;
     let shop = client.spawn(Shop);
     shop.follow(client.service("switch://a", "worker").unwrap()).await.unwrap();

@@ -29,7 +29,8 @@ fn dial(server: &Node, prepare: fn(Accept) -> Accept) -> Dial {
 async fn a_new_dial_replaces_the_connection_of_one_whose_service_was_dropped() {
     for (pause, has_subscribed) in [(0, false), (0, true), (500, false), (500, true), (60_000, true)] {
         let scene = Scene::begin().await;
-        let Visitor { node, tab: annas_tab, shop } = Visitor::new(&scene.server, "anna").await;
+        let node = Node::builder().start().await.unwrap();
+        let shop: ActorRef<Shelf> = node.service(dial(&scene.server, Accept::as_guest), "shop").unwrap();
         let screen = node.spawn(Shelf::default());
         if has_subscribed {
             shop.keep(screen.clone()).await.unwrap();
@@ -38,8 +39,8 @@ async fn a_new_dial_replaces_the_connection_of_one_whose_service_was_dropped() {
         drop(shop);
         sleep(Duration::from_millis(pause)).await;
 
-        let berts_tab = Tab::new(&scene.server, "bert");
-        let shop: ActorRef<Shelf> = node.service(berts_tab.dial.clone(), "shop").unwrap();
+        let tab = Tab::new(&scene.server, "bert");
+        let shop: ActorRef<Shelf> = node.service(tab.dial.clone(), "shop").unwrap();
         assert_eq!(shop.bump().await, Ok(2), "after {pause} ms");
         if has_subscribed {
             assert!(scene.shop.last().await.unwrap().bump().await.is_err());
@@ -50,43 +51,48 @@ async fn a_new_dial_replaces_the_connection_of_one_whose_service_was_dropped() {
             sleep(Duration::from_millis(100)).await;
         }
 
-        // The node does not go back to Anna's closure if Bert's fails.
-        berts_tab.jar().is_offline = true;
-        berts_tab.cut();
+        // The node does not go back to the first closure if Bert's fails.
+        tab.jar().is_offline = true;
+        tab.cut();
         sleep(MINUTE).await;
         assert!(user_at(&shop).await.is_err());
-        assert_eq!(annas_tab.jar().dials, 1);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_second_dial_is_refused_while_a_service_or_a_reference_uses_the_first() {
     let scene = Scene::begin().await;
-    let Visitor { node, shop: annas_shop, .. } = Visitor::new(&scene.server, "anna").await;
-    annas_shop.bump().await.unwrap();
+    let node = Node::builder().start().await.unwrap();
+    let first: ActorRef<Shelf> = node.service(dial(&scene.server, Accept::as_guest), "shop").unwrap();
+    first.bump().await.unwrap();
     let shop: ActorRef<Shelf> = node.service(Tab::new(&scene.server, "bert").dial, "shop").unwrap();
     let refusal = user_at(&shop).await.unwrap_err();
-    assert!(matches!(&refusal, SystemError::Unauthorized { why } if why.contains("as another user")), "{refusal}");
-    let cart = annas_shop.open().await.unwrap();
-    drop(annas_shop);
+    assert!(matches!(&refusal, SystemError::Unauthorized { why } if why.contains("start a new node")), "{refusal}");
+    let cart = first.open().await.unwrap();
+    drop(first);
     assert!(is_unauthorized(user_at(&shop).await));
-    assert_eq!(user_at(&cart).await.unwrap(), "anna");
+    assert_eq!(user_at(&cart).await.unwrap(), "");
     drop(cart);
     assert_eq!(user_at(&shop).await.unwrap(), "bert");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dial_that_has_lost_its_connection_does_not_use_the_next_one_of_another() {
-    let scene = Scene::begin().await;
-    let anna = Visitor::new(&scene.server, "anna").await;
-    anna.shop.bump().await.unwrap();
-    anna.tab.cut();
-    settle().await;
-    let shop: ActorRef<Shelf> = anna.node.service(Tab::new(&scene.server, "bert").dial, "shop").unwrap();
-    assert_eq!(user_at(&shop).await.unwrap(), "bert");
-    assert!(is_unauthorized(user_at(&anna.shop).await));
-    drop(shop);
-    assert_eq!(user_at(&anna.shop).await.unwrap(), "anna");
+async fn a_reference_reconnects_with_its_login_although_the_server_has_a_listener_without_one() {
+    for is_guest in [false, true] {
+        let builder = Node::builder().listen("mem://?");
+        let server = if is_guest { builder.guests() } else { builder }.start().await.unwrap();
+        server.register("shop", &server.spawn(Shelf::default())).unwrap();
+        let prepare: fn(Accept) -> Accept =
+            if is_guest { |accept| accept.as_guest().user("anna") } else { |accept| accept.user("anna") };
+        let client = Node::builder().start().await.unwrap();
+        let shop: ActorRef<Shelf> = client.service(dial(&server, prepare), "shop").unwrap();
+        let plain = shop.open().await.unwrap();
+        let _kept: ActorRef<Shelf> = server.resolve(plain.id()).unwrap();
+        server.dismiss_user("anna");
+        settle().await;
+        assert!(!is_unauthorized(plain.bump().await), "{is_guest}");
+        assert_eq!(server.dismiss_user("anna"), 1, "{is_guest}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -102,7 +108,7 @@ async fn of_two_dials_that_log_in_at_once_one_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_dials_share_a_connection_only_if_neither_has_a_login() {
+async fn two_dials_share_a_connection_only_with_the_same_user_or_without_a_login() {
     let ways: [fn(Accept) -> Accept; 5] = [
         Accept::as_guest,
         |accept| accept.as_guest().user("anna"),
@@ -118,7 +124,7 @@ async fn two_dials_share_a_connection_only_if_neither_has_a_login() {
         let other = shop(second);
         assert_eq!(one.bump().await, Ok(1));
         let result = other.bump().await;
-        if [(0, 0), (3, 3)].contains(&(first, second)) {
+        if [(0, 0), (1, 1), (3, 3)].contains(&(first, second)) {
             assert_eq!(result, Ok(2));
         } else {
             assert!(is_unauthorized(result), "{first}, {second}");
@@ -144,8 +150,8 @@ async fn a_refused_dial_fails_at_once_and_runs_again_only_for_the_next_call() {
     }
     sleep(MINUTE).await;
     assert!(is_unauthorized(anna.shop.bump().cast().await));
-    anna.tab.jar().user = Some("bert");
-    assert_eq!(user_at(&anna.shop).await.unwrap(), "bert");
+    anna.tab.jar().user = Some("anna");
+    assert_eq!(user_at(&anna.shop).await.unwrap(), "anna");
     assert_eq!(anna.tab.jar().dials, 9);
 }
 

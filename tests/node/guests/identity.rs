@@ -107,7 +107,7 @@ async fn the_reference_of_a_guest_that_claims_an_id_does_not_lead_a_third_node_t
 
 #[tokio::test(start_paused = true)]
 async fn a_guest_cannot_take_the_id_of_a_client_that_is_away() {
-    let scene = Scene::begin().await;
+    let scene = Scene::with(|builder| builder.trust(|_| true)).await;
     let admin = Node::builder().start().await.unwrap();
     let line = Line::open(&scene.server, &admin, |accept| accept).await.unwrap();
     line.shop.keep(admin.spawn(Shelf::default())).await.unwrap();
@@ -164,7 +164,7 @@ async fn answer_each_call_with(id: ActorId, mut stream: DuplexStream) {
 #[tokio::test(start_paused = true)]
 async fn the_program_reaches_a_guest_by_its_connection() {
     let server = Node::builder().start().await.unwrap();
-    let guest = Node::builder().start().await.unwrap();
+    let guest = Node::builder().trust(|_| true).start().await.unwrap();
     guest.register("screen", &guest.spawn(Shelf::default())).unwrap();
     let (near, far) = tokio::io::duplex(4096);
     let (peer, _) = tokio::try_join!(server.accept(far).as_guest(), guest.connect_over(near)).unwrap();

@@ -19,7 +19,7 @@ async fn accept(server: &Node, is_guest: bool) -> Result<(Node, PeerConnection),
 async fn accepted_guests_count_like_the_connections_of_a_listener() {
     let mut limits = Limits::default();
     limits.connections_per_listener_max = 100;
-    let server = Node::builder().limits(limits).start().await.unwrap();
+    let server = Node::builder().trust(|_| true).limits(limits).start().await.unwrap();
     let mut guests = Vec::new();
     for _ in 0..100 {
         guests.push(accept(&server, true).await.unwrap());

@@ -13,12 +13,12 @@ mod servers;
 mod simulated;
 mod users;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorId, ActorRef, Bytes, CallError, Context, Node, NodeBuilder, SpawnOptions, Streaming, SystemError, Terminated,
-    distributed_actor, snapshot::SnapshotRequest, transport::Accept,
+    ActorId, ActorRef, Bytes, CallError, Context, Node, NodeBuilder, Outcome, SpawnOptions, Streaming, SystemError,
+    Terminated, distributed_actor, snapshot::SnapshotRequest, transport::Accept,
 };
 use futures::{StreamExt, stream};
 use tokio::{io::duplex, task::JoinHandle, time::sleep};
@@ -176,7 +176,13 @@ fn is_unknown<T>(result: Result<T, CallError>) -> bool {
 
 /// Has the shop call a reference, and returns the result of that call.
 async fn through(shop: &ActorRef<Shelf>, other: ActorRef<Shelf>) -> Result<u32, CallError> {
-    shop.bump_other(other).await.unwrap().0.map_err(Into::into)
+    shop.bump_other(other).await?.0.map_err(Into::into)
+}
+
+/// Returns `true` if a call has not run, because it passes a reference that the guest may not pass.
+fn is_refused_reference<T>(result: Result<T, CallError>) -> bool {
+    let Err(CallError::System(error)) = result else { return false };
+    error.outcome() == Outcome::NotExecuted && error.to_string().contains("a guest may pass only")
 }
 
 fn is_unauthorized<T>(result: Result<T, impl Into<SystemError>>) -> bool {
@@ -195,12 +201,17 @@ async fn a_guessed_id_is_answered_like_one_that_does_not_exist() {
     let (guest, _) = scene.guest().await;
     let cart = shop.open().await.unwrap();
     let closed = scene.server.spawn_with(Shelf::default(), SpawnOptions::new().local_only());
+    let mut texts = BTreeSet::new();
     for id in [*cart.id(), *closed.id(), ActorId::new(scene.server.id(), 999)] {
         let guessed: ActorRef<Shelf> = guest.resolve(&id).unwrap();
-        assert_eq!(guessed.bump().await, Err(SystemError::UnknownActor { actor: id.to_string().into() }.into()));
+        let Err(CallError::System(error @ SystemError::UnknownActor { .. })) = guessed.bump().await else {
+            panic!("{id} is not unknown");
+        };
+        texts.insert(error.to_string().replace(&id.to_string(), "ID"));
         guessed.bump().cast().await.unwrap();
         assert_eq!(guessed.terminated().await, Terminated::NoSuchActor);
     }
+    assert_eq!(texts.len(), 1, "{texts:?}");
     assert_eq!((cart.bump().await, closed.bump().await), (Ok(1), Ok(1)));
     let end = cart.terminated();
     assert!(cart.panic().await.is_err());
@@ -223,7 +234,7 @@ async fn an_actor_is_out_of_reach_once_its_name_or_its_reference_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_guessed_reference_in_an_argument_leads_nowhere_and_equals_no_other() {
+async fn a_call_with_a_guessed_reference_in_an_argument_does_not_run() {
     let scene = Scene::begin().await;
     let (anna, annas_shop) = scene.guest().await;
     let (guest, shop) = scene.guest().await;
@@ -242,10 +253,9 @@ async fn a_guessed_reference_in_an_argument_leads_nowhere_and_equals_no_other() 
     }
     let by_id = [&cart, &screen, &secret].map(|actor| guest.resolve::<Shelf>(actor.id()).unwrap());
     for guessed in by_id.into_iter().chain([guest.service(backend.address(), "secret").unwrap()]) {
-        assert!(is_unknown(through(&shop, guessed.clone()).await));
-        shop.keep(guessed.clone()).await.unwrap();
-        let returned = shop.last().await.unwrap();
-        assert!(returned != guessed && is_unknown(returned.bump().await));
+        assert!(is_refused_reference(through(&shop, guessed.clone()).await));
+        assert!(is_refused_reference(shop.keep(guessed).await));
+        assert_eq!(shop.kept().await, Ok(4));
     }
     assert_eq!((cart.bump().await, screen.bump().await, secret.bump().await), (Ok(1), Ok(1), Ok(1)));
 }
@@ -316,8 +326,8 @@ async fn the_node_dials_no_address_of_a_guest() {
     let own = guest.spawn(Shelf::default());
     let third = elsewhere.spawn(Shelf::default());
     elsewhere.register("third", &third).unwrap();
-    assert!(is_unknown(through(&shop, guest.resolve(third.id()).unwrap()).await));
-    assert!(is_unknown(through(&shop, guest.service(elsewhere.address(), "third").unwrap()).await));
+    assert!(is_refused_reference(through(&shop, guest.resolve(third.id()).unwrap()).await));
+    assert!(is_refused_reference(through(&shop, guest.service(elsewhere.address(), "third").unwrap()).await));
     shop.keep(own).await.unwrap();
     let known = scene.server.peers();
     assert!(known.len() == 1 && known[0].addresses.is_empty(), "{known:?}");
@@ -326,7 +336,7 @@ async fn the_node_dials_no_address_of_a_guest() {
 
 #[tokio::test(start_paused = true)]
 async fn a_later_listener_is_an_ordinary_one_and_each_peer_learns_only_its_own() {
-    let builder = || Node::builder().listen("mem://guests-front").guests().listen("mem://guests-back");
+    let builder = || Node::builder().listen("mem://guests-front").guests().listen("mem://guests-back").trust(|_| true);
     // The variable takes the place of the ordinary listener, and is for guests if there is no such listener.
     let only_guests = Node::builder().listen("mem://unused").guests();
     let alone = only_guests.from_vars("SHOP", [("SHOP_LISTEN", "mem://guests-alone")]).unwrap().start().await.unwrap();

@@ -19,7 +19,8 @@ type Holder = (usize, ActorRef<Shelf>);
 #[tokio::test(start_paused = true)]
 async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
     for seed in actor_testkit::seeds(10) {
-        let scene = Scene::begin().await;
+        // The server trusts the nodes behind it, which it dials.
+        let scene = Scene::with(|builder| builder.trust(|_| true)).await;
         let guests = [scene.guest().await, scene.guest().await, scene.guest().await];
         // The server keeps all carts alive. The model says which guest holds each of them.
         let mut carts: Vec<(ActorRef<Shelf>, Option<Holder>)> = Vec::new();
@@ -55,7 +56,11 @@ async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
                 let id: ActorId = *cart.id();
                 let holds = holder.as_ref().is_some_and(|(holder, _)| *holder == number);
                 let guessed: ActorRef<Shelf> = guest.resolve(&id).unwrap();
-                assert_eq!(is_unknown(through(shop, guessed.clone()).await), !holds, "seed {seed}, step {step}");
+                assert_eq!(
+                    super::is_refused_reference(through(shop, guessed.clone()).await),
+                    !holds,
+                    "seed {seed}, step {step}"
+                );
                 assert_eq!(is_unknown(guessed.bump().await), !holds, "seed {seed}, step {step}");
             }
         }
@@ -83,31 +88,11 @@ impl Seat {
         self.user = user;
     }
 
-    /// Logs in with a new `Dial`. The references that came through the former one have to be dropped first.
-    fn replace_dial(&mut self, scene: &Scene, user: &'static str) {
-        self.own.clear();
-        self.former.clear();
-        self.user = Some(user);
-        self.visitor.tab = Tab::new(&scene.server, user);
-        self.visitor.shop = self.visitor.node.service(self.visitor.tab.dial.clone(), "shop").unwrap();
-    }
-
-    /// Makes a call in an outage, at whose end this user has the cookie.
-    async fn wait_through_login(&mut self, user: &'static str, place: &str) {
-        let shop = self.visitor.shop.clone();
-        let maker = self.user;
-        self.visitor.tab.jar().is_offline = true;
-        self.visitor.tab.cut();
-        settle().await;
-        let log_in = async {
-            settle().await;
-            self.set_user(Some(user));
-            self.visitor.tab.jar().is_offline = false;
-        };
-        match tokio::join!(user_at(&shop), log_in).0 {
-            Ok(ran_as) => assert_eq!(Some(&*ran_as), maker, "{place}"),
-            Err(error) => assert!(maker != Some(user), "{place}: {error}"),
-        }
+    /// Returns a tab that is logged in. Its node is hostile, because no other changes its user.
+    async fn take(scene: &Scene, user: &'static str) -> Self {
+        let visitor = Visitor::with(Tab::hostile(&scene.server, user)).await;
+        visitor.shop.kept().await.unwrap();
+        Self { visitor, user: Some(user), own: Vec::new(), former: Vec::new() }
     }
 
     async fn check(&self, place: &str) {
@@ -133,9 +118,7 @@ async fn each_call_runs_as_its_user_and_no_login_or_logout_touches_the_calls_of_
         let scene = Scene::begin().await;
         let mut seats = Vec::new();
         for user in ["anna", "anna", "ben", "cleo"] {
-            let visitor = Visitor::new(&scene.server, user).await;
-            visitor.shop.kept().await.unwrap();
-            seats.push(Seat { visitor, user: Some(user), own: Vec::new(), former: Vec::new() });
+            seats.push(Seat::take(&scene, user).await);
         }
         let mut bumps = 0;
         for step in 0..60 {
@@ -157,7 +140,12 @@ async fn each_call_runs_as_its_user_and_no_login_or_logout_touches_the_calls_of_
             match (random >> 16) % 8 {
                 0 | 1 if seat.user.is_some() => seat.own.push(seat.visitor.cart_and_callback(&scene).await),
                 2 => seat.visitor.tab.cut(),
-                3 => seat.replace_dial(&scene, user),
+                3 => {
+                    seat.visitor.node.shutdown().await;
+                    let mut next = Seat::take(&scene, user).await;
+                    next.former.append(&mut seat.own);
+                    *seat = next;
+                }
                 kind @ (4 | 5) => {
                     // Sometimes the tab is in an outage, and does not notice the logout.
                     if kind == 5 {
@@ -171,7 +159,6 @@ async fn each_call_runs_as_its_user_and_no_login_or_logout_touches_the_calls_of_
                     scene.server.dismiss_user(user);
                     seats[number].visitor.tab.jar().is_offline = false;
                 }
-                7 if seat.user.is_some() => seat.wait_through_login(user, &place).await,
                 _ => {
                     seat.set_user(Some(user));
                     seat.visitor.tab.cut();

@@ -1,4 +1,4 @@
-//! A request that waits for a connection runs as the user who has made it, or fails.
+//! A request that waits for a connection runs as the user of its node, or fails.
 
 use std::time::Duration;
 
@@ -25,8 +25,8 @@ async fn through_outage<T>(visitor: &Visitor, time: u64, next: &'static str, wai
     tokio::join!(waiting, log_in).0
 }
 
-fn is_of_former_user(result: &Result<String, SystemError>) -> bool {
-    matches!(result, Err(SystemError::Unauthorized { why }) if why.contains("another user has logged in"))
+fn is_other_user(result: &Result<String, SystemError>) -> bool {
+    matches!(result, Err(SystemError::Unauthorized { why }) if why.contains("start a new node"))
 }
 
 #[tokio::test(start_paused = true)]
@@ -50,10 +50,11 @@ async fn the_calls_and_messages_of_an_outage_run_only_if_the_same_user_comes_bac
                 if next == "anna" {
                     assert_eq!(result.as_deref(), Ok("anna"));
                 } else {
-                    assert!(is_of_former_user(&result), "{time} ms, {has_callback}: {result:?}");
+                    assert!(is_other_user(&result), "{time} ms, {has_callback}: {result:?}");
                 }
             }
-            assert_eq!(user_at(&anna.shop).await.unwrap(), next);
+            anna.tab.jar().user = Some("anna");
+            assert_eq!(user_at(&anna.shop).await.unwrap(), "anna");
             assert_eq!(scene.shop.bump().await, Ok(if next == "anna" { 3 } else { 2 }));
         }
     }
@@ -72,8 +73,8 @@ async fn a_call_through_a_plain_reference_is_not_sent_or_repeated_as_the_next_us
             Ok(user?.unwrap_or_default())
         };
         let result = through_outage(&anna, if is_repeated { 2000 } else { 1 }, "bert", call).await;
-        assert!(is_of_former_user(&result), "{is_repeated}: {result:?}");
-        assert_eq!(user_at(&shop).await.unwrap(), "bert");
+        assert!(is_other_user(&result), "{is_repeated}: {result:?}");
+        assert!(is_other_user(&user_at(&shop).await));
     }
 }
 
@@ -100,8 +101,8 @@ async fn a_call_that_waits_for_a_raised_pause_does_not_run_as_the_next_user() {
         tokio::join!(user_at(&anna.shop), latest)
     };
     let (first, latest) = through_outage(&anna, 1000, "bert", calls).await;
-    assert!(is_of_former_user(&first) && is_of_former_user(&latest), "{first:?}, {latest:?}");
-    assert_eq!(user_at(&anna.shop).await.unwrap(), "bert");
+    assert!(is_other_user(&first) && is_other_user(&latest), "{first:?}, {latest:?}");
+    assert!(is_other_user(&user_at(&anna.shop).await));
 }
 
 #[tokio::test(start_paused = true)]
@@ -114,7 +115,7 @@ async fn a_login_after_a_refused_one_does_not_wait_for_a_raised_pause() {
     let refused = user_at(&anna.shop).await;
     assert!(matches!(refused, Err(SystemError::Unauthorized { .. })), "{refused:?}");
     settle().await;
-    anna.tab.jar().user = Some("bert");
+    anna.tab.jar().user = Some("anna");
     let user = anna.shop.metadata("user".into()).timeout(Duration::from_secs(1)).await;
-    assert_eq!(user.unwrap().unwrap(), "bert");
+    assert_eq!(user.unwrap().unwrap(), "anna");
 }

@@ -125,10 +125,10 @@ async fn a_reference_that_is_given_and_dropped_again_during_an_upload_holds_for_
     drop(shop.last().await.unwrap());
     // The server's question about the seat is on its way.
     sleep(Duration::from_millis(150)).await;
-    cart.keep_with(Bytes::from(vec![1; 2 << 20]), shop.clone()).cast().await.unwrap();
+    cart.keep_with(Bytes::from(vec![1; 2 << 20]), cart.clone()).cast().await.unwrap();
     let seat = shop.last().await.unwrap();
     for _ in 0..20 {
-        seat.keep_with(Bytes::from(vec![1; 200_000]), shop.clone()).cast().await.unwrap();
+        seat.keep_with(Bytes::from(vec![1; 200_000]), cart.clone()).cast().await.unwrap();
     }
     drop(seat);
     sleep(Duration::from_secs(30)).await;

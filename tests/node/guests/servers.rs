@@ -326,8 +326,8 @@ async fn a_known_node_that_is_only_a_guest_is_listed_as_connected() {
 #[tokio::test(start_paused = true)]
 async fn the_refusal_of_a_known_node_without_guests_names_the_cure() {
     let server = Node::builder().listen("mem://?").guests().start().await.unwrap();
-    let plain = Node::builder().listen("mem://?").start().await.unwrap();
-    server.introduce(plain.id(), plain.addresses());
+    let plain = Node::builder().start().await.unwrap();
+    server.introduce(plain.id(), &["mem://plain".parse().unwrap()]);
     let error = plain.lookup::<Shelf>(server.address(), "shop").await.unwrap_err();
-    assert!(matches!(&error, SystemError::Unauthorized { why } if why.contains("second listener")), "{error}");
+    assert!(matches!(&error, SystemError::Unauthorized { why } if why.contains("without `guests()`")), "{error}");
 }

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use distributed_actor::{ActorRef, Context, Node, SystemError, distributed_actor, transport::Accept};
-use tokio::{io::duplex, time::sleep};
+use tokio::{
+    io::duplex,
+    time::{Instant, sleep},
+};
 
 use super::{Line, Scene, Shelf, is_unauthorized, is_unknown, settle};
 use crate::tab::Tab;
@@ -17,8 +20,11 @@ pub(super) struct Visitor {
 
 impl Visitor {
     pub(super) async fn new(server: &Node, user: &'static str) -> Self {
+        Self::with(Tab::new(server, user)).await
+    }
+
+    pub(super) async fn with(tab: Tab) -> Self {
         let node = Node::builder().start().await.unwrap();
-        let tab = Tab::new(server, user);
         let shop = node.service(tab.dial.clone(), "shop").unwrap();
         Self { node, tab, shop }
     }
@@ -62,7 +68,7 @@ async fn a_callback_shows_a_guest_its_own_user_and_no_other() {
     let ways: [fn(Accept) -> Accept; 3] =
         [|accept| accept.as_guest().user("anna"), |accept| accept.as_guest().user("bert"), Accept::as_guest];
     for (prepare, user) in ways.into_iter().zip([Some("anna"), None, None]) {
-        let client = Node::builder().start().await.unwrap();
+        let client = Node::builder().trust(|_| true).start().await.unwrap();
         let line = Line::open(&scene.server, &client, prepare).await.unwrap();
         line.shop.keep(client.spawn(Shelf::default())).await.unwrap();
         assert_eq!(porter.shown("user".into()).await.unwrap().as_deref(), user);
@@ -121,9 +127,8 @@ async fn a_user_without_a_name_or_with_an_endless_one_is_refused() {
 
 #[tokio::test(start_paused = true)]
 async fn a_guest_keeps_its_cart_and_its_callbacks_only_as_the_same_user() {
-    let ways: [fn(Accept) -> Accept; 3] =
-        [|accept| accept.as_guest().user("anna"), |accept| accept.as_guest().user("bert"), Accept::as_guest];
-    for (before, after) in [(0, 0), (0, 1), (0, 2), (2, 0), (2, 2)] {
+    let ways: [fn(Accept) -> Accept; 2] = [|accept| accept.as_guest().user("anna"), Accept::as_guest];
+    for (before, after) in [(0, 0), (1, 0), (1, 1)] {
         let scene = Scene::begin().await;
         let client = Node::builder().start().await.unwrap();
         let line = Line::open(&scene.server, &client, ways[before]).await.unwrap();
@@ -133,11 +138,42 @@ async fn a_guest_keeps_its_cart_and_its_callbacks_only_as_the_same_user() {
         line.cut();
         settle().await;
         let line = Line::open(&scene.server, &client, ways[after]).await.unwrap();
-        assert_eq!(user_at(&line.shop).await.unwrap(), ["anna", "bert", ""][after]);
+        assert_eq!(user_at(&line.shop).await.unwrap(), ["anna", ""][after]);
         assert_eq!(is_unknown(cart.bump().await), before != after);
         assert_eq!(scene.shop.last().await.unwrap().bump().await.is_err(), before != after);
         assert_eq!(line.shop.open().await.unwrap().bump().await, Ok(1));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hostile_client_that_comes_back_as_another_user_is_a_new_guest() {
+    for next in ["anna", "bert"] {
+        let scene = Scene::begin().await;
+        let visitor = Visitor::with(Tab::hostile(&scene.server, "anna")).await;
+        let (cart, callback) = visitor.cart_and_callback(&scene).await;
+        let _kept: ActorRef<Shelf> = scene.server.resolve(cart.id()).unwrap();
+        visitor.tab.jar().user = Some(next);
+        visitor.tab.cut();
+        settle().await;
+        assert_eq!(user_at(&visitor.shop).await.unwrap(), next);
+        assert_eq!(is_unknown(cart.bump().await), next == "bert");
+        assert_eq!(callback.bump().await.is_err(), next == "bert");
+        assert_eq!(visitor.shop.open().await.unwrap().bump().await, Ok(1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_frees_the_references_of_a_guest_at_once() {
+    let scene = Scene::begin().await;
+    let anna = Visitor::new(&scene.server, "anna").await;
+    let (cart, callback) = anna.cart_and_callback(&scene).await;
+    let end = scene.server.resolve::<Shelf>(cart.id()).unwrap().terminated();
+    let begun = Instant::now();
+    anna.node.shutdown().await;
+    end.await;
+    assert!(callback.bump().await.is_err() && cart.bump().await.is_err());
+    assert!(begun.elapsed() < Duration::from_millis(100), "{:?}", begun.elapsed());
+    assert_eq!((scene.server.dismiss_user("anna"), anna.tab.jar().dials), (0, 1));
 }
 
 #[tokio::test(start_paused = true)]
@@ -204,7 +240,7 @@ async fn a_logout_refuses_a_handshake_in_flight_only_of_its_user() {
 async fn closing_a_former_connection_leaves_the_present_one_alone() {
     for user in ["anna", "bert"] {
         let scene = Scene::begin().await;
-        let visitor = Visitor::new(&scene.server, "anna").await;
+        let visitor = Visitor::with(Tab::hostile(&scene.server, "anna")).await;
         visitor.shop.bump().await.unwrap();
         visitor.tab.jar().user = Some(user);
         visitor.tab.cut();

@@ -88,3 +88,21 @@ fn the_claim_of_a_user_is_logged_once_for_each_guest() {
         }
     });
 }
+
+#[test]
+fn a_node_whose_links_are_refused_warns_once() {
+    isolated_in_virtual_time(async {
+        let observer = Observer::install();
+        for (builder, lines) in [(listening().trust(|_| true), 0), (listening(), 1)] {
+            let server = Office::start(builder).await;
+            let client = Office::start(Node::builder()).await;
+            let desk = client.visit(&server).await;
+            for _ in 0..3 {
+                client.desk.link(desk.open().await.unwrap()).await.unwrap();
+            }
+            sleep(Duration::from_millis(100)).await;
+            let cure = format!("`NodeBuilder::trust` on node {}", server.node.id());
+            assert_eq!(observer.warnings().iter().filter(|line| line.contains(&cure)).count(), lines);
+        }
+    });
+}

@@ -1,6 +1,6 @@
-//! A call runs as the user of its login, whichever way it takes.
+//! A call runs as the user of its node, whichever way it takes.
 
-mod changes;
 mod model;
+mod one_user;
 mod server;
 mod site;

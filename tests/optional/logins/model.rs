@@ -1,92 +1,75 @@
-//! A client changes its user at random, with requests of all kinds pending, through outages and restarts.
+//! Cookies change, logins are refused, and servers fail at random, while requests of all kinds are pending.
 //!
-//! The rule: a request runs as the user who has made it or not at all, and a guest sees nothing of another user.
-
-use std::mem;
+//! The rule: a request runs as the user of its node or not at all, and that user gets through again afterwards.
 
 use actor_wire::split_mix;
-use distributed_actor::{ActorRef, Address, CallError, Dial, Live, Node, transport::IntoAddress};
+use distributed_actor::{ActorRef, Address, CallError, Node, transport::IntoAddress};
 use futures::FutureExt;
 use tokio::time::sleep;
 
-use super::site::{Account, Desk, MS, Screen, Site, URLS, is_unauthorized};
+use super::site::{Account, BALANCER, Desk, MS, Screen, Site, URLS};
 
 const USERS: [&str; 3] = ["anna", "ben", "cleo"];
 
+/// The last two have the server name no user, and refuse the login.
+const COOKIES: [Option<&str>; 5] = [Some("anna"), Some("ben"), Some("cleo"), Some("guest"), None];
+
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Login {
-    CookieOfDial,
-    CookieOfUrls,
-    OwnDial,
-    OwnUrl,
+enum Way {
+    Dial,
+    Urls,
+    Balancer,
     GivenConnection,
-    Token,
 }
 
-const LOGINS: [Login; 6] =
-    [Login::CookieOfDial, Login::CookieOfUrls, Login::OwnDial, Login::OwnUrl, Login::GivenConnection, Login::Token];
-
-/// The references that come with a login.
-struct Door {
-    dial: Option<Dial>,
-    addresses: Vec<Address>,
+/// A node, and its references.
+struct Tab {
+    node: Node,
+    user: &'static str,
     service: ActorRef<Desk>,
     replicas: ActorRef<Desk>,
+    plain: ActorRef<Desk>,
+    account: ActorRef<Account>,
 }
 
-struct Client {
+struct Model {
     site: Site,
-    node: Node,
-    login: Login,
-    user: &'static str,
-    door: Door,
-    screen: ActorRef<Screen>,
-    plain: Option<ActorRef<Desk>>,
-    account: ActorRef<Account>,
-    subscriptions: Vec<Live<String>>,
+    way: Way,
+    tab: Tab,
     random: u64,
     place: String,
 }
 
-impl Door {
-    async fn open(site: &Site, node: &Node, login: Login, user: &'static str) -> Self {
-        let addresses = match login {
-            Login::CookieOfDial => return Self::of_dial(node, site.dial(0, "")),
-            Login::OwnDial => return Self::of_dial(node, site.dial(0, user)),
-            Login::CookieOfUrls => URLS.map(|url| url.parse().unwrap()).into(),
-            Login::OwnUrl => vec![format!("{}{user}", URLS[0]).parse().unwrap()],
-            Login::Token => vec![format!("{}guest", URLS[0]).parse().unwrap()],
-            Login::GivenConnection => vec![(&site.give_connection(node, 0, user).await).into_address().unwrap()],
+impl Tab {
+    async fn open(site: &Site, way: Way, user: &'static str) -> Self {
+        site.state().cookie = Some(user);
+        site.end_outage();
+        let node = site.client().await;
+        let at = |addresses: &[Address]| (node.service(addresses, "desk"), node.replicas(addresses, "desk"));
+        let (service, replicas) = match way {
+            Way::Dial => {
+                let dial = site.dial(0, "");
+                (node.service(dial.clone(), "desk"), node.replicas(dial, "desk"))
+            }
+            Way::Urls => at(&URLS.map(|url| url.parse().unwrap())),
+            Way::Balancer => at(&[format!("site://{BALANCER}:80/").parse().unwrap()]),
+            Way::GivenConnection => at(&[(&site.give_connection(&node).await.unwrap()).into_address().unwrap()]),
         };
-        let service = node.service(&addresses, "desk").unwrap();
-        let replicas = node.replicas(&addresses, "desk").unwrap();
-        Self { dial: None, addresses, service, replicas }
-    }
-
-    fn of_dial(node: &Node, dial: Dial) -> Self {
-        let service = node.service(dial.clone(), "desk").unwrap();
-        let replicas = node.replicas(dial.clone(), "desk").unwrap();
-        Self { dial: Some(dial), addresses: Vec::new(), service, replicas }
+        let service: ActorRef<Desk> = service.unwrap();
+        let replicas: ActorRef<Desk> = replicas.unwrap();
+        // An address that has never had the user may get none, so each logs in first.
+        replicas.plain().await.unwrap();
+        sleep(100 * MS).await;
+        let plain = service.plain().await.unwrap();
+        Self { account: node.entity("kept"), node, user, service, replicas, plain }
     }
 }
 
-impl Client {
-    async fn start(login: Login, seed: u64) -> Self {
+impl Model {
+    async fn start(way: Way, seed: u64) -> Self {
         let site = Site::start().await;
-        let node = site.client().await;
-        Self {
-            door: Door::open(&site, &node, login, "anna").await,
-            screen: node.spawn(Screen),
-            account: node.entity("kept"),
-            site,
-            node,
-            login,
-            user: "anna",
-            plain: None,
-            subscriptions: Vec::new(),
-            random: split_mix(seed),
-            place: format!("seed {seed}, {login:?}"),
-        }
+        let tab = Tab::open(&site, way, "anna").await;
+        Self { site, way, tab, random: split_mix(seed), place: format!("seed {seed}, {way:?}, events") }
     }
 
     fn draw(&mut self, count: usize) -> usize {
@@ -94,45 +77,61 @@ impl Client {
         (self.random % count as u64) as usize
     }
 
-    async fn pause(&mut self) {
+    async fn step(&mut self) {
+        self.begin_requests();
+        let event = self.draw(12);
+        self.place += &format!(" {event}");
+        let server = self.draw(2);
+        match event {
+            0..=2 => {
+                let cookie = COOKIES[self.draw(COOKIES.len())];
+                self.site.state().cookie = cookie;
+            }
+            3 | 4 => self.site.cut(server),
+            5 => self.site.begin_outage(),
+            6 => self.site.end_outage(),
+            // A given connection stands for one server, and not for its successor.
+            7 if self.way != Way::GivenConnection => self.site.restart(server).await,
+            8 => drop(self.site.server(server).dismiss_user(self.tab.user)),
+            9 => self.change_user().await,
+            10 => self.check_return().await,
+            _ => self.reconnect().await,
+        }
         let ms = [0, 0, 1, 7, 60, 700, 3000][self.draw(7)];
         if ms > 0 {
             sleep(ms * MS).await;
         }
-    }
-
-    fn desk(&self, desk: &ActorRef<Desk>) -> ActorRef<Desk> {
-        if self.login == Login::Token { ActorRef::with_credential(desk, self.user) } else { desk.clone() }
-    }
-
-    fn account(&mut self) -> ActorRef<Account> {
-        let key = self.draw(100);
-        let account = if key < 50 { self.account.clone() } else { self.node.entity(key.to_string()) };
-        if self.login == Login::Token { ActorRef::with_credential(&account, self.user) } else { account }
+        self.check_runs();
     }
 
     /// Makes some requests, and does not wait for them.
     fn begin_requests(&mut self) {
-        for _ in 0..self.draw(5) {
-            let way = self.draw(4);
-            let mut kind = self.draw(3);
-            // A pending call holds its service, and so would keep the former `Dial` or URL in use.
-            if way < 2 && matches!(self.login, Login::OwnDial | Login::OwnUrl) {
-                kind = 0;
-            }
-            let maker = format!("{} by way {way} of kind {kind}", self.user);
+        for _ in 0..self.draw(4) {
+            let target = self.draw(4);
+            let kind = self.draw(4);
+            let user = self.tab.user;
+            let maker = format!("{user} to target {target} of kind {kind}");
             let ms = [0, 0, 50][self.draw(3)];
-            let desk = [Some(&self.door.service), Some(&self.door.replicas), self.plain.as_ref(), None][way];
-            let desk = desk.map(|desk| self.desk(desk));
-            let account = self.account();
+            let key = self.draw(100);
+            let tab = &self.tab;
+            let desk = [&tab.service, &tab.replicas, &tab.plain].get(target).copied().cloned();
+            let account = if key < 50 { tab.account.clone() } else { tab.node.entity(key.to_string()) };
+            let site = self.site.clone();
             let mut request = Box::pin(async move {
                 match (desk, kind) {
                     (Some(desk), 0) => drop(desk.work(maker, ms).send()),
                     (Some(desk), 1) => drop(desk.work(maker, ms).await),
-                    (Some(desk), _) => drop(desk.work(maker, ms).exactly_once().await),
+                    (Some(desk), 2) => drop(desk.work(maker, ms).exactly_once().await),
+                    (Some(desk), _) => drop(desk.ticks(maker).await),
                     (None, 0) => drop(account.work(maker, ms).send()),
                     (None, 1) => drop(account.work(maker, ms).await),
-                    (None, _) => drop(account.work(maker, ms).exactly_once().await),
+                    (None, 2) => drop(account.work(maker, ms).exactly_once().await),
+                    (None, _) => {
+                        let Ok(mut readers) = account.reader().live().await else { return };
+                        while let Some(Ok(reader)) = readers.next().await {
+                            site.add_run(maker.clone(), reader);
+                        }
+                    }
                 }
             });
             // A call is made at its first poll.
@@ -142,127 +141,55 @@ impl Client {
         }
     }
 
-    async fn log_out(&mut self) {
-        match &self.door.dial {
-            Some(dial) => self.node.log_out(dial.clone()).await,
-            None => self.node.log_out(&self.door.addresses[0]).await,
-        }
-        let dials = self.site.state().dials;
-        self.pause().await;
-        assert_eq!(self.site.state().dials, dials, "{}: a dial after the logout", self.place);
-        for mut subscription in self.subscriptions.drain(..) {
-            while let Some(value) = tokio::time::timeout(MS, subscription.next()).await.expect(&self.place) {
-                assert!(value.is_ok() || is_unauthorized(&value), "{}: {value:?}", self.place);
-            }
+    async fn reconnect(&self) {
+        if self.way == Way::GivenConnection {
+            self.site.give_connection(&self.tab.node).await;
         }
     }
 
     async fn change_user(&mut self) {
-        let has_cookie = matches!(self.login, Login::CookieOfDial | Login::CookieOfUrls);
-        let logs_out = self.draw(2) == 0;
-        // Without a logout, these keep their user until the connection is lost.
-        let needs_outage = !logs_out && (has_cookie || self.login == Login::GivenConnection);
-        let trouble = self.draw(6);
-        self.place += &format!(" (logout: {logs_out}, trouble: {trouble})");
-        self.begin_requests();
-        self.pause().await;
-        let mut refused = None;
-        match trouble {
-            0 => self.site.cut(0),
-            1 => self.site.restart(0).await,
-            2 => drop(self.site.server(0).dismiss_user(self.user)),
-            4 if has_cookie => refused = Some(self.be_refused_and_hand_over().await),
-            _ => {}
-        }
-        if needs_outage || trouble == 3 {
-            self.site.begin_outage();
-        }
-        self.pause().await;
-        self.begin_requests();
-        self.pause().await;
-        if needs_outage {
-            // A request whose own dial succeeds belongs to the next user, so each has to run into the outage.
-            sleep(60 * MS).await;
-        }
-        self.user = USERS[self.draw(3)];
-        // Without a logout, what has waited through the outage counts as the refused user's.
-        if !logs_out && refused == Some(self.user) {
-            self.user = "fred";
-        }
-        self.site.state().cookie = Some(self.user);
+        let user = USERS[self.draw(USERS.len())];
+        // The former node may still be sending its messages when the cookie changes.
+        let former = self.tab.node.clone();
+        self.tab = tokio::join!(former.shutdown(), Tab::open(&self.site, self.way, user)).1;
+    }
+
+    /// Checks that the node's user gets through once it has the cookie again.
+    async fn check_return(&mut self) {
+        let name = self.tab.user;
+        self.site.state().cookie = Some(name);
         self.site.end_outage();
-        if logs_out {
-            self.log_out().await;
-        }
-        if !has_cookie {
-            self.door = Door::open(&self.site, &self.node, self.login, self.user).await;
-        }
-        self.begin_requests();
-        self.subscribe().await;
-    }
-
-    /// Has the user refused, and another one begin during an outage. Returns the refused user.
-    async fn be_refused_and_hand_over(&mut self) -> &'static str {
-        self.site.state().cookie = None;
-        self.site.cut(0);
-        self.site.cut(1);
-        sleep(100 * MS).await;
-        let refusal = self.door.service.work(self.user.into(), 0).await;
-        assert!(is_unauthorized(&refusal), "{}: {refusal:?}", self.place);
-        self.site.begin_outage();
-        self.site.state().cookie = Some("emil");
-        mem::replace(&mut self.user, "emil")
-    }
-
-    async fn subscribe(&mut self) {
-        if self.login == Login::Token || self.draw(2) == 0 {
-            return;
-        }
-        let Ok(mut subscription) = self.account().reader().live().await else { return };
-        assert_eq!(subscription.next().await, Some(Ok(self.user.into())), "{}", self.place);
-        self.subscriptions.push(subscription);
-    }
-
-    /// Checks that the present user gets through. A first call may still have waited for the outage.
-    async fn check_service(&mut self) {
-        let user = Ok::<_, CallError>(self.user.to_owned());
-        drop(self.desk(&self.door.service).work(self.user.into(), 0).await);
-        drop(self.desk(&self.door.replicas).work(self.user.into(), 0).await);
+        // A connection that has begun with the former cookie ends first.
         sleep(3000 * MS).await;
-        assert_eq!(self.desk(&self.door.service).work(self.user.into(), 0).await, user, "{}", self.place);
-        assert_eq!(self.desk(&self.door.replicas).work(self.user.into(), 0).await, user, "{}", self.place);
-        assert_eq!(self.account().work(self.user.into(), 0).await, user, "{}", self.place);
-        self.plain = if self.draw(2) == 0 { Some(self.door.service.plain().await.unwrap()) } else { None };
+        self.reconnect().await;
+        let user = Ok::<_, CallError>(name.to_owned());
+        assert_eq!(self.tab.service.work(name.into(), 0).await, user, "{}", self.place);
+        assert_eq!(self.tab.replicas.work(name.into(), 0).await, user, "{}", self.place);
+        assert_eq!(self.tab.account.work(name.into(), 0).await, user, "{}", self.place);
+        self.tab.plain = self.tab.service.plain().await.unwrap();
         if self.draw(2) == 0 {
-            self.door.service.join(self.screen.clone()).await.unwrap();
+            self.tab.service.join(self.tab.node.spawn(Screen)).await.unwrap();
         }
-        self.subscribe().await;
     }
 
-    /// Has another user call the client's screen.
-    async fn check_callback(&self) {
-        let other = self.site.client().await;
-        let desk: ActorRef<Desk> = other.service(self.site.dial(0, "dora"), "desk").unwrap();
-        let seen = desk.show_latest().metadata("role", "admin").await.unwrap();
-        assert_eq!(seen.unwrap_or_default(), [""; 0], "{}", self.place);
+    fn check_runs(&self) {
+        for (maker, user) in self.site.take_runs() {
+            assert_eq!(maker.split(' ').next(), Some(&*user), "{}: {maker}", self.place);
+        }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_runs_as_its_maker_or_not_at_all_for_each_way_to_a_server_and_to_log_in() {
-    for seed in actor_testkit::seeds(100) {
-        for login in LOGINS {
-            let mut client = Client::start(login, seed).await;
-            client.check_service().await;
-            for _ in 0..6 {
-                client.change_user().await;
-                client.check_service().await;
-                client.check_callback().await;
-                for (maker, user) in client.site.take_runs() {
-                    assert_eq!(maker.split(' ').next(), Some(&*user), "{}: {maker}", client.place);
-                }
+async fn no_request_runs_as_another_user_than_that_of_its_node() {
+    for seed in actor_testkit::seeds(50) {
+        for way in [Way::Dial, Way::Urls, Way::Balancer, Way::GivenConnection] {
+            let mut model = Model::start(way, seed).await;
+            for _ in 0..40 {
+                model.step().await;
             }
-            for node in [client.node, client.site.server(0), client.site.server(1)] {
+            model.check_return().await;
+            model.check_runs();
+            for node in [model.tab.node, model.site.server(0), model.site.server(1)] {
                 node.close();
             }
         }

@@ -1,6 +1,5 @@
 //! A server treats a user alike, whether a login, a token or the gateway has named it.
 
-use actor_testkit::LogLines;
 use distributed_actor::{ActorRef, Gateway, Node, gateway::Admission};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, duplex},
@@ -9,10 +8,11 @@ use tokio::{
 };
 
 use super::site::{Account, Desk, MS, Screen, Site, is_unauthorized, user_at};
+use crate::tab::Tab;
 
 /// Returns a client that is connected as a user, as "guest" or as "trusted".
 async fn enter(site: &Site, user: &'static str) -> (Node, ActorRef<Desk>) {
-    let client = site.client().await;
+    let client = site.trusting_client().await;
     let desk = client.service(site.dial(0, user), "desk").unwrap();
     user_at(&desk).await.unwrap();
     (client, desk)
@@ -48,14 +48,16 @@ async fn a_user_has_its_own_keys_and_the_same_ones_by_a_token_and_by_a_login() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_key_that_an_actor_passes_on_is_shared_with_one_warning() {
+async fn a_key_that_an_actor_passes_on_is_refused_for_other_users() {
     let site = Site::start().await;
-    for (user, warnings) in [("anna", 0), ("anna", 0), ("ben", 1), ("cleo", 0)] {
+    for user in ["anna", "ben", "guest", "anna", "cleo"] {
         let (_client, desk) = enter(&site, user).await;
-        let before = LogLines::on_this_thread();
-        assert_eq!(desk.order_for("order-1".into()).await, Ok("anna".into()));
-        assert_eq!(LogLines::on_this_thread() - before, warnings);
+        match desk.order_for("order-1".into()).await {
+            Ok(result) => assert_eq!((user, &*result), ("anna", "anna")),
+            Err(error) => assert!(user != "anna" && error.to_string().contains("another user's call"), "{error}"),
+        }
     }
+    assert_eq!(site.take_runs().iter().filter(|(maker, _)| maker == "passed").count(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -111,17 +113,19 @@ async fn a_peer_with_a_user_is_not_dialed_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reference_to_the_screen_of_one_user_does_not_reach_the_next_user_of_that_page() {
+async fn a_reference_to_the_screen_of_one_user_does_not_reach_the_next_user_of_a_hostile_page() {
     for (holder, is_dismissed) in [("carl", false), ("carl", true), ("guest", false), ("trusted", false)] {
         let site = Site::start().await;
-        let (page, desk) = enter(&site, "").await;
+        let page = site.client().await;
+        let tab = Tab::hostile(&site.server(0), "anna");
+        let desk: ActorRef<Desk> = page.service(tab.dial.clone(), "desk").unwrap();
         let (_client, carls) = enter(&site, holder).await;
         let screen = page.spawn(Screen);
         desk.join(screen.clone()).await.unwrap();
         let annas = carls.latest_screen().await.unwrap();
         assert!(carls.show(annas.clone()).await.unwrap().is_some());
 
-        site.state().cookie = Some("ben");
+        tab.jar().user = Some("ben");
         site.server(0).dismiss_user("anna");
         if is_dismissed {
             site.server(0).dismiss_user(holder);

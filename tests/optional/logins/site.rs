@@ -10,7 +10,7 @@ use std::{
 use actor_wire::split_mix;
 use async_trait::async_trait;
 use distributed_actor::{
-    ActorRef, Address, CallError, Context, Dial, MemoryStore, Node, NodeBuilder, NodeId, SystemError,
+    ActorRef, Address, CallError, Context, Dial, MemoryStore, Node, NodeBuilder, NodeId, Streaming, SystemError,
     distributed_actor,
     entities::Entities,
     transport::{Connection, Listener, PeerConnection, Transport, TransportError},
@@ -26,6 +26,9 @@ pub(super) const MS: Duration = Duration::from_millis(1);
 
 /// The URLs that log in with the cookie.
 pub(super) const URLS: [&str; 2] = ["site://0:80/", "site://1:80/"];
+
+/// The place of a load balancer, which leads to the two servers in turn.
+pub(super) const BALANCER: usize = 2;
 
 /// Who has made a request, and as whom it has run.
 type Run = (String, String);
@@ -44,6 +47,17 @@ impl Desk {
         self.runs.lock().unwrap().push((maker, user.into()));
         sleep(ms * MS).await;
         user.into()
+    }
+
+    /// Repeats the user ten times a second.
+    #[distributed]
+    pub(super) fn ticks(&self, #[ctx] ctx: &Context<Self>, maker: String) -> Streaming<String> {
+        let user = ctx.user().unwrap_or_default().to_owned();
+        self.runs.lock().unwrap().push((maker, user.clone()));
+        Streaming::new(futures::stream::unfold(user, async |user| {
+            sleep(100 * MS).await;
+            Some((user.clone(), user))
+        }))
     }
 
     #[distributed]
@@ -73,9 +87,9 @@ impl Desk {
     }
 
     #[distributed]
-    pub(super) async fn order_for(&self, #[ctx] ctx: &Context<Self>, key: String) -> String {
+    pub(super) async fn order_for(&self, #[ctx] ctx: &Context<Self>, key: String) -> Result<String, String> {
         let account: ActorRef<Account> = ctx.system().entity("shared");
-        account.work(String::new(), 0).exactly_once().key(key).await.unwrap()
+        account.work("passed".into(), 0).exactly_once().key(key).await.map_err(|error| error.to_string())
     }
 }
 
@@ -157,14 +171,21 @@ impl Site {
         self.builder().transport(self.clone()).start().await.unwrap()
     }
 
+    /// Returns a client whose actors believe the user that a server's calls name.
+    pub(super) async fn trusting_client(&self) -> Node {
+        self.builder().trust(|_| true).start().await.unwrap()
+    }
+
     /// Returns a `Dial` that logs in as `user`, or with the cookie if that is empty.
     pub(super) fn dial(&self, place: usize, user: &'static str) -> Dial {
         let site = self.clone();
         Dial::with(move || ready(site.open(place, user)))
     }
 
-    pub(super) async fn give_connection(&self, client: &Node, place: usize, user: &str) -> PeerConnection {
-        client.connect_over(self.open(place, user).unwrap()).await.unwrap()
+    /// Connects a client to the first server with the cookie, unless one of them refuses that.
+    pub(super) async fn give_connection(&self, client: &Node) -> Option<PeerConnection> {
+        let line = self.open(0, "").ok()?;
+        client.connect_over(line).await.ok()
     }
 
     /// Ends the connections of a server without a goodbye.
@@ -191,6 +212,10 @@ impl Site {
         self.state().servers[place] = server;
     }
 
+    pub(super) fn add_run(&self, maker: String, user: String) {
+        self.runs.lock().unwrap().push((maker, user));
+    }
+
     pub(super) fn take_runs(&self) -> Vec<Run> {
         std::mem::take(&mut self.runs.lock().unwrap())
     }
@@ -205,11 +230,11 @@ impl Site {
 
     async fn new_server(&self) -> Node {
         // A credential is the name of its user.
-        let builder = self.builder().admit(|call| match call.credential() {
+        let builder = self.builder().trust(|_| true).admit(|call| match call.credential() {
             Some(name) => Ok::<_, String>(call.user(name)),
             None => Ok(call),
         });
-        let accounts = Entities::new(MemoryStore::new()).open_to_guests();
+        let accounts = Entities::new(MemoryStore::new()).open_to_guests().guest_methods(["work", "reader", "present"]);
         let server = builder.entities::<Account>(accounts).start().await.unwrap();
         for name in ["desk", "book"] {
             server.register(name, &server.spawn(Desk { runs: self.runs.clone(), ..Desk::default() })).unwrap();
@@ -220,6 +245,7 @@ impl Site {
     fn open(&self, place: usize, user: &str) -> io::Result<DuplexStream> {
         let mut state = self.state();
         state.dials += 1;
+        let place = if place == BALANCER { state.dials % 2 } else { place };
         if state.is_offline[place] {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
@@ -227,7 +253,7 @@ impl Site {
         let (near, mut one) = duplex(4096);
         let (mut other, far) = duplex(4096);
         let line = tokio::spawn(async move {
-            // A handshake takes time, so that a logout can fall into it.
+            // A handshake takes time, so that a change of the cookie can fall into it.
             sleep(5 * MS).await;
             drop(copy_bidirectional(&mut one, &mut other).await);
         });

@@ -111,13 +111,13 @@ async fn a_page_without_a_login_is_refused_once_for_each_call_and_gets_in_as_soo
     let site = Site::start().await;
     let page = page().await;
     let desk = site.desk(&page, "c");
-    for (round, user) in ["cleo", "dora"].into_iter().enumerate() {
+    for round in 0..2 {
         for call in 1..=3 {
             assert!(login_at(&desk).await.unwrap_err().contains("has found no user"));
             assert_eq!(site.asked(), 4 * round + call);
         }
-        site.sessions.users.lock().unwrap().insert("c", user);
-        assert_eq!(login_at(&desk).await, Ok((user.into(), "c".into())));
+        site.sessions.users.lock().unwrap().insert("c", "cleo");
+        assert_eq!(login_at(&desk).await, Ok(("cleo".into(), "c".into())));
         let lost = page.watch_node(site.server.id());
         assert_eq!(site.log_out("c"), 1);
         lost.await;
@@ -144,18 +144,20 @@ async fn a_logout_while_the_hook_runs_has_it_asked_again_only_for_that_user() {
 }
 
 #[tokio::test]
-async fn a_url_never_uses_the_login_of_another_one() {
+async fn a_second_url_shares_the_connection_only_as_the_same_user() {
     let site = Site::start().await;
+    site.sessions.users.lock().unwrap().insert("a2", "anna");
     let page = page().await;
     let annas = site.desk(&page, "a");
     let berts = site.desk(&page, "b");
     assert_eq!(login_at(&annas).await.unwrap().0, "anna");
-    assert!(login_at(&berts).await.unwrap_err().contains("as another user"));
+    assert_eq!(login_at(&site.desk(&page, "a2")).await, Ok(("anna".into(), "a".into())));
+    assert!(login_at(&berts).await.unwrap_err().contains("start a new node"));
     let lost = page.watch_node(site.server.id());
-    site.server.dismiss_user("anna");
+    assert_eq!(site.server.dismiss_user("anna"), 1);
     lost.await;
-    assert_eq!(login_at(&berts).await.unwrap().0, "bert");
-    assert!(login_at(&annas).await.unwrap_err().contains("as another user"));
+    assert!(login_at(&berts).await.unwrap_err().contains("start a new node"));
+    assert_eq!(login_at(&annas).await.unwrap().0, "anna");
 }
 
 #[tokio::test]
@@ -194,4 +196,70 @@ async fn a_page_outlasts_an_outage_of_the_store_of_sessions() {
     desk.subscribe(screen.clone()).await.unwrap();
     assert!(server.dismiss(client.id()));
     timeout(Duration::from_secs(30), seen.wait_for(|count| *count == 6)).await.unwrap().unwrap();
+}
+
+/// What a login hook does when it is asked again.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Answer {
+    User(&'static str),
+    Refusal,
+    Panic,
+    Error,
+    Silence,
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_ends_a_minute_after_its_login_and_outlasts_an_outage() {
+    let same = Answer::User("anna");
+    for later in [same, Answer::Error, Answer::Silence, Answer::Refusal, Answer::Panic, Answer::User("bert")] {
+        let server = Node::builder().start().await.unwrap();
+        server.register("desk", &server.spawn(Desk)).unwrap();
+        let answer = Arc::new(Mutex::new(same));
+        let read = answer.clone();
+        let pages = Pages::new(&server).try_login(async move |request| {
+            assert_eq!(request.uri().query(), Some("a"));
+            let answer = *read.lock().unwrap();
+            match answer {
+                Answer::User(user) => Ok(Some(Login::new(user))),
+                Answer::Refusal => Ok(None),
+                Answer::Panic => panic!("on purpose"),
+                Answer::Error => Err("the sessions are down"),
+                Answer::Silence => std::future::pending().await,
+            }
+        });
+        let url = format!("ws://{}/actors?a", serve(pages).await);
+        let page = page().await;
+        let desk: ActorRef<Desk> = page.service(url, "desk").unwrap();
+        desk.login().await.unwrap();
+        let mut lost = std::pin::pin!(page.watch_node(server.id()));
+        *answer.lock().unwrap() = later;
+        assert!(timeout(Duration::from_secs(50), &mut lost).await.is_err(), "{later:?}");
+        if [same, Answer::Error, Answer::Silence].contains(&later) {
+            assert!(timeout(Duration::from_secs(300), &mut lost).await.is_err(), "{later:?}");
+            *answer.lock().unwrap() = Answer::Refusal;
+            timeout(Duration::from_secs(125), lost).await.unwrap();
+        } else {
+            timeout(Duration::from_secs(15), lost).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_check_of_a_login_ends_with_its_connection_and_does_not_keep_the_node_open() {
+    let server = Node::builder().start().await.unwrap();
+    server.register("desk", &server.spawn(Desk)).unwrap();
+    let kept = Arc::new(());
+    let in_hook = kept.clone();
+    let pages = Pages::new(&server).login(async move |_| Some(Login::new("anna").with(Arc::strong_count(&in_hook))));
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("ws://{}/actors", listener.local_addr().unwrap());
+    let serving = tokio::spawn(axum::serve(listener, Router::new().nest_service("/actors", pages)).into_future());
+    let page = page().await;
+    page.service::<Desk>(url, "desk").unwrap().login().await.unwrap();
+    let lost = page.watch_node(server.id());
+    serving.abort();
+    drop(server);
+    timeout(Duration::from_secs(20), lost).await.unwrap();
+    sleep(Duration::from_secs(10)).await;
+    assert_eq!(Arc::strong_count(&kept), 1);
 }

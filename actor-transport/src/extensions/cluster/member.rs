@@ -99,8 +99,12 @@ impl Member {
 
     /// Returns the name and the addresses, for a log line.
     pub(crate) fn title(&self) -> String {
+        self.title_at(self.addresses())
+    }
+
+    pub(crate) fn title_at(&self, addresses: &[Address]) -> String {
         let name = self.short_name();
-        let addresses = self.addresses().iter().map(Address::shown).collect::<Vec<_>>();
+        let addresses = addresses.iter().map(Address::shown).collect::<Vec<_>>();
         if addresses.is_empty() { name } else { format!("{name} at {}", OneLine(addresses.join(", "))) }
     }
 }

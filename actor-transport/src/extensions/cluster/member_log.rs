@@ -25,7 +25,7 @@ const UNREACHABLE_TIME: Duration = Duration::from_secs(10);
 /// Logs that the node has started. Called before its membership starts, so that no member is missed.
 pub(crate) fn start_log(inner: &Arc<Inner>, is_member: bool) {
     let cluster = inner.connector.cluster_name.as_ref().map(|name| tracing::field::display(OneLine(name)));
-    tracing::info!(target: TARGET, cluster, "node {} has started", board(inner).own().title());
+    tracing::info!(target: TARGET, cluster, "node {} has started", board(inner).own().title_at(&inner.addresses));
     if is_member {
         let events = ClusterEvents::new(board(inner).views());
         inner.clone().run_until_closed(|inner| {

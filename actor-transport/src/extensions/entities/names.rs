@@ -38,7 +38,8 @@ pub(crate) fn look_up_name(id: &EntityId) -> String {
 
 /// Returns the error of a node that neither hosts an entity's type, nor knows a node that does.
 pub(crate) fn not_hosted(id: &EntityId) -> SystemError {
-    let why = "no node that is known here hosts its type; call `NodeBuilder::entities` on one, and connect to it";
+    let why = "no node that is known here hosts its type; call `NodeBuilder::entities` on one, and connect to it; a node \
+               that trusts some of its servers asks only those (see `NodeBuilder::trust`)";
     SystemError::WrongNode { actor: id.to_string().into(), why: why.into() }
 }
 

@@ -92,7 +92,7 @@ impl Route for Entities {
     }
 
     fn stays_here(&self, inner: &Inner, id: &ActorId) -> bool {
-        self.id_of(id.node()).is_some_and(|entity| owner_of(inner, &entity) == Some(inner.id))
+        runs_here(inner, id)
     }
 
     fn name_of(&self, id: &ActorId) -> TargetName {

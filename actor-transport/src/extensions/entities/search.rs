@@ -30,7 +30,6 @@ use crate::{
         calls::operation::NODE_INSTANCE,
         extension::Extension,
         forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
-        own_logins::Stamp,
     },
     weak_table::WeakTable,
 };
@@ -58,8 +57,6 @@ struct Clues {
     held: Option<Arc<HeldActor>>,
     /// The node that has sent a reference to the entity, or that another one has named.
     via: Option<NodeId>,
-    /// The node that was asked last.
-    asked: Option<NodeId>,
     /// When a node first answered that the entity is leaving it. `None` again once the entity is found.
     leaving_since: Option<Instant>,
 }
@@ -133,14 +130,6 @@ impl Locator for Whereabouts {
         })
     }
 
-    fn first_stamp(&self, inner: &Inner, found: Option<NodeId>) -> Stamp {
-        if let Some(server) = found {
-            return inner.own_logins.read(|table| table.first_of(server).anywhere);
-        }
-        let Some(server) = self.server_of_login(inner) else { return 0 };
-        inner.own_logins.read(|table| table.first_of(server).by_server)
-    }
-
     fn await_former<'a>(&'a self, _: &'a Arc<Inner>, _: ActorId) -> BoxFuture<'a, ()> {
         Box::pin(sleep(REFUSAL_TIME_MAX))
     }
@@ -163,23 +152,6 @@ impl Whereabouts {
     /// Records that a node has sent a reference to the entity.
     pub(crate) fn heard_from(&self, peer: NodeId) {
         lock(&self.clues).via = Some(peer);
-    }
-
-    /// Returns the node whose login a request for the entity would use, as far as that is known. `None` on a node without logins.
-    pub(super) fn server_of_login(&self, inner: &Inner) -> Option<NodeId> {
-        if !inner.own_logins.has_any() {
-            return None;
-        }
-        let guesses = &Entities::of(inner).guesses;
-        let known = self.first_to_ask(inner, owner_of(inner, &self.id)).or_else(|| guesses.host(self.id.kind()));
-        let asked = lock(&self.clues).asked;
-        known.or(asked).or_else(|| guesses.likeliest(inner, &self.id).ok())
-    }
-
-    /// Waits while the program changes its login at the entity's node.
-    pub(super) async fn await_succession(&self, inner: &Arc<Inner>) -> Result<(), SystemError> {
-        let Some(server) = self.server_of_login(inner) else { return Ok(()) };
-        inner.await_succession(server).await
     }
 
     /// Returns the id that the entity has on its node, or its own id if it runs here. Returns `None` if its former node
@@ -207,8 +179,6 @@ impl Whereabouts {
         if is_lost {
             lock(&self.clues).found = None;
         }
-        // Asking around would dial with the former login.
-        self.await_succession(inner).await?;
         let timeout = ANSWER_TIME * (1 + misses.min(15));
         let guesses = &Entities::of(inner).guesses;
         let clue = former.or_else(|| self.first_to_ask(inner, owner));
@@ -230,7 +200,6 @@ impl Whereabouts {
                 }
             }
             let behind = messaged.filter(|actor| actor.node() == node).unwrap_or(ActorId::new(node, NODE_INSTANCE));
-            lock(&self.clues).asked = Some(node);
             let asked_at = now();
             let answer = ask_behind(inner, behind, &self.id, timeout).await;
             if !matches!(answer, Err(SystemError::Deadline { .. } | SystemError::ShuttingDown)) {

@@ -122,6 +122,10 @@ fn find_way(
     let relays = inner.peers.addresses(to).iter().filter_map(Address::through).collect::<Vec<_>>();
     let mut next = std::iter::once(to).chain(relays).filter(|node| !route.contains(node));
     let next = next.find_map(|node| direct(inner, node)).ok_or(SystemError::UnknownNode { node: to })?;
+    // Its answers would be refused.
+    if !next.is_trusted() {
+        return Err(next.lacks_trust(&format!("node {} cannot be reached through a relay", next.peer())));
+    }
     Ok((route, Some(next)))
 }
 

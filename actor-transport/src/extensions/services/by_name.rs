@@ -39,7 +39,8 @@ impl Node {
     /// - **Streams** end with their connection. Call again for a new one. A call with a stream among its arguments is
     ///   sent only once.
     /// - **A copy in a message** carries the addresses and the name. Its receiver connects by itself, with its own
-    ///   transports and certificates.
+    ///   transports and certificates. The login, the query and the fragment of an address stay on this node, also in a stored
+    ///   result or a live value. So the copy of such a reference does not equal it. An entity's state keeps them.
     ///
     /// The reference keeps no actor alive. Its id belongs to no node, and is the same for the same addresses and name.
     ///
@@ -75,7 +76,7 @@ impl Node {
     /// - **Streams** end with their connection. A call with a stream among its arguments is sent only once.
     /// - **Monitors and links** only log a warning, and `kill` fails with `Unauthorized`. `stop` and `terminated` do
     ///   nothing, and return `NodeLost` with the reason.
-    /// - **A copy in a message** carries the addresses and the name, and its receiver connects by itself.
+    /// - **A copy in a message** carries the name, and the addresses without their logins and queries. Its receiver connects by itself.
     ///
     /// The reference keeps no actor alive. It does not equal a service with the same addresses. Keep it, or a clone: what
     /// it has learned of its servers ends with the last one.
@@ -83,7 +84,7 @@ impl Node {
     /// # Retries
     /// A call that a server refuses with `Overloaded` goes to another one within a budget: 10 retries, and one more for every 7 recent
     /// calls. Beyond the budget, it goes only to a server that is answering, and has not been overloaded for 30 s. The call waits at
-    /// most a second for such a server. A call fails with `Unauthorized` if its next server has another user logged in than its first.
+    /// most a second for such a server.
     ///
     /// # Poor servers
     /// A client learns only from its own calls, and a method's own errors count, too. So it loses a few calls to a broken or stuck
@@ -154,9 +155,7 @@ impl Node {
         let shared = share(expected)?;
         shared.role().expect_also(expected);
         // The reference holds the role from now on.
-        let reference = ActorRef::remote(self, shared.role().id);
-        shared.role().note_made();
-        Ok(reference)
+        Ok(ActorRef::remote(self, shared.role().id))
     }
 
     /// Does the part of `refer_to_role` that needs no type.

@@ -14,11 +14,7 @@ use crate::extensions::readiness::reports::ServerReadiness;
 use crate::node::{
     Node, PeerLink,
     actors::lookup::{hashes_of, naming_type},
-    calls::{
-        here::run_here,
-        request::{Request, RequestLogin},
-        send::Sending,
-    },
+    calls::{here::run_here, request::Request, send::Sending},
     connect::{known_addresses::Endpoint, peers::Ownership},
     forwarder::{Destination, RequestKind, TRUST_TIME},
 };
@@ -186,9 +182,7 @@ impl Role {
 
 /// Sends a request to the actor that has the name, which may be on this node.
 #[inline(always)]
-pub(super) fn send_to_holder(node: &Node, mut request: Request, waker: &Waker) -> Sending {
-    // The login of a role is that of its address, so the request must stay on the link that has answered there.
-    request.login = RequestLogin::OfLink;
+pub(super) fn send_to_holder(node: &Node, request: Request, waker: &Waker) -> Sending {
     if !IN_PAGE && request.target.node() == node.id() {
         Sending::Later(run_here(&node.inner, node.inner.local(&request.target), request))
     } else {

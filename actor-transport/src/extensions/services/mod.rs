@@ -24,12 +24,13 @@ use self::{
     search::Service,
 };
 use crate::{
+    Address,
     node::{
         Inner, Node,
         actors::lent::KeepAlive,
         calls::{
             operation::Handler,
-            passing::Passed,
+            passing::{Passed, may_leave_node},
             reply::NodeReply,
             request::Request,
             send::{Sending, failed},
@@ -60,9 +61,6 @@ enum SharedRole {
     Service(Arc<Service>),
     Replicas(Arc<Replicas>),
 }
-
-/// A role as a reference holds it. Pending requests keep the role, too, but only references keep its login.
-struct HeldRole(SharedRole);
 
 impl Services {
     fn get(&self, id: &ActorId) -> Option<SharedRole> {
@@ -104,14 +102,7 @@ impl SharedRole {
     }
 
     fn into_hold(self) -> Hold {
-        self.role().add_reference();
-        Arc::new(HeldRole(self))
-    }
-}
-
-impl Drop for HeldRole {
-    fn drop(&mut self) {
-        self.0.role().remove_reference();
+        Arc::new(self)
     }
 }
 
@@ -189,20 +180,38 @@ impl Route for Services {
         Some(self.get(id)?.role().description())
     }
 
-    /// Returns replicas with the addresses that a changing list has now.
+    /// Returns a role with the addresses that a changing list has now. For other nodes, they have no secrets.
     fn fixed_copy(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<(ActorId, Hold)> {
         let shared = self.get(id)?;
         let role = shared.role();
-        if !role.is_changing {
+        let hides_secrets = may_leave_node() && (role.is_changing || role.has_secrets());
+        if !role.is_changing && !hides_secrets {
             return None;
         }
-        let addresses = role.marked_addresses();
-        let id = RoleKind::Replicas.id_for(&addresses, &role.name);
+        let mut addresses = role.marked_addresses();
+        if hides_secrets {
+            addresses = addresses.iter().map(Address::without_secrets).collect();
+        }
+        let id = RoleKind::of(id)?.id_for(&addresses, &role.name);
         Some((id, self.get_or_add(id, || Role::new(inner, id, addresses, &role.name, None)).into_hold()))
     }
 
+    fn is_served_here(&self, inner: &Inner, id: &ActorId) -> bool {
+        let Some(shared) = self.get(id) else { return false };
+        let is_own = |address: &Address| {
+            let address = address.without_secrets();
+            inner.addresses.iter().any(|own| own.without_secrets() == address)
+        };
+        // Another spelling of an own address shows only once the actor was found.
+        let found = match &shared {
+            SharedRole::Service(service) => service.forwarder.actor().into_iter().collect(),
+            SharedRole::Replicas(replicas) => replicas.destinations(),
+        };
+        shared.role().addresses().iter().any(is_own) || found.iter().any(|actor| actor.node() == inner.id)
+    }
+
     fn name_of(&self, id: &ActorId) -> TargetName {
-        TargetName { name: self.get(id).map(|shared| shared.role().name.clone()), key: None }
+        TargetName { names: self.get(id).map(|shared| shared.role().name.clone()).into_iter().collect(), key: None }
     }
 
     fn keeps_order(&self, id: &ActorId) -> bool {
@@ -215,7 +224,9 @@ impl Route for Services {
         for passed in references.extract_if(.., |passed| matches!(passed, Passed::Actor { id, .. } if self.claims(id)))
         {
             if let Passed::Actor { id, keep: Some(KeepAlive::Routed(kept)) } = passed
-                && let Some(HeldRole(shared)) = kept.downcast_ref()
+                && let Some(shared) = kept.downcast_ref::<SharedRole>()
+                // A message that was encoded for an entity of this node may follow that to another one.
+                && !shared.role().has_secrets()
             {
                 names.insert(id.node(), &shared.role().description());
             }

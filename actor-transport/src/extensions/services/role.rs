@@ -2,7 +2,7 @@
 
 use std::{
     hash::Hasher,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::Ordering},
 };
 
 use actor_core::{ActorId, MethodInfo, NodeId, SystemError};
@@ -10,11 +10,7 @@ use actor_wire::lock;
 
 use crate::{
     Address,
-    node::{
-        Inner,
-        connect::closure::Closure,
-        own_logins::{Stamp, service_addresses::Spread},
-    },
+    node::{Inner, connect::closure::Closure},
 };
 
 /// The instance numbers in the ids of roles. Actors are counted from one, and do not get that far.
@@ -31,7 +27,7 @@ const BEHIND_MARK: &str = "behind://each";
 pub(super) struct Role {
     pub(super) id: ActorId,
     pub(super) inner: Arc<Inner>,
-    listed: Mutex<Listed>,
+    addresses: Mutex<Arc<[Address]>>,
     /// `true` if each address has several servers behind it.
     pub(super) is_behind: bool,
     /// `true` if the program can change the addresses. The id is then no hash of them.
@@ -43,14 +39,6 @@ pub(super) struct Role {
     pub(super) name: String,
     /// `None` if the references have several types, or have come in messages.
     expected: Mutex<Option<ExpectedType>>,
-}
-
-/// The addresses of a role, and what the node's logins have to know when those change.
-struct Listed {
-    addresses: Arc<[Address]>,
-    references: usize,
-    /// The first stamp whose login had not ended at the former addresses.
-    first_stamp: Stamp,
 }
 
 /// Whether a reference stays with one server, or uses all.
@@ -76,17 +64,19 @@ impl Role {
         expected: Option<ExpectedType>,
     ) -> Self {
         let is_behind = addresses.pop_if(|last| last.as_str() == BEHIND_MARK).is_some();
+        note_secrets(inner, &addresses);
         let closure = addresses.first().and_then(|address| inner.connector.closures.get(address));
         if let Some(closure) = &closure {
             closure.add_service();
         }
-        inner.own_logins.record(|table| table.services.add_role(&addresses, spread_of(&id)));
+        let addresses = Arc::<[Address]>::from(addresses);
+        inner.share_user(&addresses, &[]);
         Self {
             id,
             inner: inner.clone(),
             closure,
             first_guest: inner.first_guest_at(&addresses),
-            listed: Mutex::new(Listed { addresses: addresses.into(), references: 0, first_stamp: 0 }),
+            addresses: Mutex::new(addresses),
             is_behind,
             is_changing: false,
             name: name.into(),
@@ -102,36 +92,14 @@ impl Role {
     }
 
     pub(super) fn addresses(&self) -> Arc<[Address]> {
-        lock(&self.listed).addresses.clone()
+        lock(&self.addresses).clone()
     }
 
-    /// Replaces the addresses. To the logins, that is a new role followed by the end of the former one.
     pub(super) fn set_addresses(&self, addresses: &[Address]) {
-        let listed = &mut *lock(&self.listed);
-        let former = std::mem::replace(&mut listed.addresses, addresses.into());
-        let spread = spread_of(&self.id);
-        self.inner.own_logins.record(|table| {
-            listed.first_stamp = listed.first_stamp.max(table.first_at(&former));
-            table.services.add_role(addresses, spread);
-            for _ in 0..listed.references {
-                table.add_reference(addresses);
-                table.remove_reference(&former);
-            }
-            table.note_service(addresses);
-            table.services.remove_role(&former, spread);
-        });
-    }
-
-    pub(super) fn add_reference(&self) {
-        let mut listed = lock(&self.listed);
-        listed.references += 1;
-        self.inner.own_logins.record(|table| table.add_reference(&listed.addresses));
-    }
-
-    pub(super) fn remove_reference(&self) {
-        let mut listed = lock(&self.listed);
-        listed.references -= 1;
-        self.inner.own_logins.record(|table| table.remove_reference(&listed.addresses));
+        note_secrets(&self.inner, addresses);
+        let addresses = Arc::from(addresses);
+        self.inner.share_user(&addresses, &self.addresses());
+        *lock(&self.addresses) = addresses;
     }
 
     /// Checks the addresses of a reference that the user makes.
@@ -168,7 +136,12 @@ impl Role {
         }
     }
 
-    /// Returns the text from which another node can make the same role.
+    /// Returns `true` if an address has a login, a query or a fragment, which other nodes must not learn.
+    pub(super) fn has_secrets(&self) -> bool {
+        has_secrets(&self.addresses())
+    }
+
+    /// Returns the text from which a node can make the same role.
     pub(super) fn description(&self) -> String {
         describe(&self.marked_addresses(), &self.name)
     }
@@ -178,21 +151,6 @@ impl Role {
         with_mark(&self.addresses(), self.is_behind)
     }
 
-    /// Records that the program itself has made a reference to the role. Its addresses may then replace a login.
-    pub(super) fn note_made(&self) {
-        let listed = lock(&self.listed);
-        self.inner.own_logins.record(|table| table.note_service(&listed.addresses));
-    }
-
-    /// Returns the first stamp of the requests whose login has not ended.
-    pub(super) fn first_stamp(&self) -> Stamp {
-        if !self.inner.own_logins.has_any() {
-            return 0;
-        }
-        let listed = lock(&self.listed);
-        self.inner.own_logins.read(|table| table.first_at(&listed.addresses)).max(listed.first_stamp)
-    }
-
     pub(super) fn expected(&self) -> Option<ExpectedType> {
         *lock(&self.expected)
     }
@@ -200,8 +158,6 @@ impl Role {
 
 impl Drop for Role {
     fn drop(&mut self) {
-        let addresses = self.addresses();
-        self.inner.own_logins.record(|table| table.services.remove_role(&addresses, spread_of(&self.id)));
         if let Some(closure) = self.closure.take() {
             closure.linger(&self.inner);
         }
@@ -244,8 +200,14 @@ pub(super) fn with_mark(addresses: &[Address], is_behind: bool) -> Vec<Address> 
     marked
 }
 
-fn spread_of(id: &ActorId) -> Spread {
-    if RoleKind::of(id) == Some(RoleKind::Replicas) { Spread::AllAtOnce } else { Spread::OneAtATime }
+fn has_secrets(addresses: &[Address]) -> bool {
+    addresses.iter().any(|address| address.without_secrets() != *address)
+}
+
+fn note_secrets(inner: &Inner, addresses: &[Address]) {
+    if has_secrets(addresses) {
+        inner.has_secret_addresses.store(true, Ordering::Relaxed);
+    }
 }
 
 /// Joins the addresses and the name: a zero byte follows each address, and another one precedes the name.

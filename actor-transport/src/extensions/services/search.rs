@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, BoxFuture, Header, NodeId, SystemError};
+use actor_core::{ActorId, BoxFuture, Header, SystemError};
 use actor_wire::{
     lock,
     runtime::{sleep, timeout},
@@ -22,7 +22,6 @@ use crate::node::{
     Inner, PeerLink,
     connect::backoff,
     forwarder::{Destination, Forwarder, Locator, RequestKind},
-    own_logins::Stamp,
 };
 
 /// How long only the former server is dialed after its connection was lost. Some round trips are added to this.
@@ -76,10 +75,6 @@ impl Locator for Service {
             let _former = lock(&self.holder).replace(found.clone());
             Ok(Some(found.answer.to))
         })
-    }
-
-    fn first_stamp(&self, _: &Inner, _: Option<NodeId>) -> Stamp {
-        self.role.first_stamp()
     }
 
     fn await_former<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()> {

@@ -181,10 +181,13 @@ impl KeptActors {
         lock(&self.table).numbered.get(&number).cloned()
     }
 
-    /// Returns the name for which an instance number stands, or else the first name of the actor with that number.
-    pub(crate) fn name_of(&self, instance: u64) -> Option<String> {
+    /// Returns the name for which an instance number stands, or else all names of the actor with that number.
+    pub(crate) fn names_of(&self, instance: u64) -> Vec<String> {
         let table = lock(&self.table);
-        table.numbered.get(&instance).or_else(|| table.actors.get(&instance)?.names.first()).cloned()
+        match table.numbered.get(&instance) {
+            Some(name) => vec![name.clone()],
+            None => table.actors.get(&instance).map(|kept| kept.names.clone()).unwrap_or_default(),
+        }
     }
 
     /// Returns the actor that has the name with this number.

@@ -1,8 +1,11 @@
 //! Stops and kills actors of other nodes, and links actors across nodes.
 
-use std::{future::pending, sync::Arc};
+use std::{
+    future::pending,
+    sync::{Arc, Once},
+};
 
-use actor_core::{ActorId, BoxFuture, Header, LinkSignal, NetworkError, Outcome, SystemError};
+use actor_core::{ActorId, BoxFuture, Header, LinkSignal, NetworkError, OneLine, Outcome, SystemError};
 use actor_wire::now_or_never;
 use tokio::sync::oneshot;
 
@@ -37,6 +40,15 @@ pub(crate) enum Signal {
     StopAfterQueue,
     /// News from the actor with this id, which is or was linked to the receiver.
     Link(ActorId, LinkSignal),
+}
+
+/// Complete once the peer of a connection was asked whether it takes links.
+struct LinkCheck(Once);
+
+impl Default for LinkCheck {
+    fn default() -> Self {
+        Self(Once::new())
+    }
 }
 
 /// Completes if a peer refuses to stop an actor, and never otherwise.
@@ -112,13 +124,29 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Stop
         Signal::StopAfterQueue => Some(send_stop_after_queue(&link, instance)),
         Signal::Link(from, news) => {
             // A guest has to watch the actor that links to its own, although it may have no reference to that actor.
-            if !link.is_trusted() && matches!(news, LinkSignal::Link | LinkSignal::Depend) {
+            let is_new = matches!(news, LinkSignal::Link | LinkSignal::Depend);
+            if is_new && !link.is_trusted() {
                 link.state::<LinkingActors>().add(inner, &from);
             }
             LINK.tell(&link, &(instance, from, news));
+            if is_new {
+                link.state::<LinkCheck>().0.call_once(|| warn_if_links_are_refused(&link, from));
+            }
             None
         }
     }
+}
+
+/// Logs a peer's refusal of links. A signal has no reply, so this sends one that names no actor, as a call.
+fn warn_if_links_are_refused(link: &Arc<PeerLink>, from: ActorId) {
+    let asking = LINK.ask(link, &(NODE_INSTANCE, from, LinkSignal::Link));
+    let peer = link.peer();
+    link.inner.runtimes.run(Box::pin(async move {
+        if let Err(error @ SystemError::Unauthorized { .. }) = asking.await {
+            let error = OneLine(error);
+            tracing::warn!(%peer, %error, "a node refuses links, so its actors do not end with the linked ones here");
+        }
+    }));
 }
 
 /// Asks a peer to stop an actor. The request is a one-way message, so it needs no free slot for a call, and a shutdown

@@ -172,8 +172,14 @@ pub(crate) fn serve_watch(link: &Arc<PeerLink>, instance: u64) {
     let actors = &link.inner.actors;
     let how = match actors.open_to_peers(instance) {
         Some(actor) if may_watch() => {
-            let end = Box::pin(actor.terminated());
+            // A server's `Group` has only a weak reference to a callback, and this watch.
+            let pass = if link.guest.is_none() && link.may_reach(instance) { link.pass_for(instance) } else { None };
+            let ended = actor.terminated();
             drop(actor);
+            let end = Box::pin(async move {
+                let _pass = pass;
+                ended.await
+            });
             link.watches.serve(instance, end, &end_waker(link, instance))
         }
         // The watch has crossed the shutdown, and reports the same as one that came earlier.

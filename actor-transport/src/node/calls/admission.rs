@@ -110,7 +110,14 @@ impl fmt::Debug for Admission<'_> {
 pub(super) fn admit_call(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
     link.may_call(method)?;
     // Without a hook or an idempotency key, the scope of the connection is all that the call needs.
-    if link.inner.admit.is_some() || call.rare.is_some() { complete(link, method, call).map(drop) } else { Ok(()) }
+    if link.inner.admit.is_some() || call.rare.is_some() {
+        complete(link, method, call)?;
+    }
+    // Interceptors may still name a user.
+    if link.is_stranger_among_users() && !link.inner.intercepting.is_used() {
+        link.mark_if_without_user(call)?;
+    }
+    Ok(())
 }
 
 /// Checks a subscription to a live method like a call of it. Returns the user that the hook has named.

@@ -268,6 +268,9 @@ impl<'a> Served<'a> {
         let Some(line) = limit.admit((ErrorType::of(error).name(), is_rate_limit)) else { return };
         let cause: &dyn fmt::Display = match error {
             // The reason may quote an argument.
+            SystemError::BadArguments { .. } if self.from.is_some_and(|link| !link.is_trusted()) => {
+                &"its arguments could not be decoded, or have a reference that needs `trust`; the caller's error says why"
+            }
             SystemError::BadArguments { .. } => &"its arguments could not be decoded; the caller's error says why",
             error => error,
         };

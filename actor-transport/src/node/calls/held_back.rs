@@ -64,7 +64,7 @@ impl HeldBack {
             let mut waiting = lock(&self.waiting);
             if waiting.by_number.len() >= inner.limits.calls_waiting_max {
                 return Err(SystemError::Overloaded {
-                    what: "too many calls wait until the runtime runs again, or for a login (see `Limits::calls_waiting_max`)".into(),
+                    what: "too many calls wait until the runtime runs again (see `Limits::calls_waiting_max`)".into(),
                 });
             }
             waiting.last_number += 1;

@@ -6,11 +6,7 @@ use actor_core::{ActorId, Header, MethodInfo, MethodTypes, RemoteCall};
 use actor_wire::{KeptMessage, lock};
 
 use super::{arguments::NodeEncoder, passing::Passed};
-use crate::node::{
-    Node,
-    actors::lent::KeepAlive,
-    own_logins::{OwnLogins, Stamp},
-};
+use crate::node::{Node, actors::lent::KeepAlive};
 
 /// A call or a one-way message. `A` holds its encoded arguments.
 pub(crate) struct Request<A = NodeEncoder> {
@@ -25,31 +21,8 @@ pub(crate) struct Request<A = NodeEncoder> {
     pub(crate) is_new: bool,
     /// `true` if a forwarder may send the request again. It then counts the call's failure, once that is final.
     pub(crate) is_attempt: bool,
-    /// `true` if the request comes from the interceptors of its reference. It keeps the login that it had before them.
+    /// `true` if the request comes from the interceptors of its reference.
     pub(crate) is_intercepted: bool,
-    pub(crate) login: RequestLogin,
-}
-
-/// The login under which a request has to run.
-#[derive(Clone, Copy)]
-pub(crate) enum RequestLogin {
-    /// The node's present login. `Node::send` replaces this with a stamp.
-    Present,
-    /// The login that the node had at this stamp.
-    Stamped(Stamp),
-    /// The login of the link that the sending handle remembers. The sender has checked that link, so no other one may be used.
-    OfLink,
-}
-
-impl RequestLogin {
-    /// Returns the stamp for a request that begins to wait in a queue.
-    #[inline(always)]
-    pub(crate) fn stamp(self, logins: &OwnLogins) -> Stamp {
-        match self {
-            Self::Stamped(stamp) => stamp,
-            Self::Present | Self::OfLink => logins.stamp(),
-        }
-    }
 }
 
 impl Request {
@@ -72,7 +45,6 @@ impl Request {
             is_new: false,
             is_attempt: false,
             is_intercepted: false,
-            login: RequestLogin::Present,
         }
     }
 
@@ -84,7 +56,7 @@ impl Request {
     /// Returns a request that can be sent several times.
     #[inline(always)]
     pub(crate) fn keep(self) -> Request<KeptArguments> {
-        let Self { target, method, types, header, arguments, is_one_way, is_intercepted, login, .. } = self;
+        let Self { target, method, types, header, arguments, is_one_way, is_intercepted, .. } = self;
         let references = arguments.references.map(KeptReferences::new);
         let arguments = KeptArguments { body: arguments.body.keep(), references };
         Request {
@@ -97,7 +69,6 @@ impl Request {
             is_new: false,
             is_attempt: true,
             is_intercepted,
-            login,
         }
     }
 }
@@ -113,10 +84,10 @@ impl Request<KeptArguments> {
     /// Returns a copy for one attempt. The first one takes the streams, so a request with streams cannot be repeated.
     #[inline(always)]
     pub(crate) fn copy_for(&self, target: ActorId) -> Request {
-        let Self { method, types, is_one_way, is_new, is_attempt, is_intercepted, login, .. } = *self;
+        let Self { method, types, is_one_way, is_new, is_attempt, is_intercepted, .. } = *self;
         let KeptArguments { body, references } = &self.arguments;
         let references = references.as_deref().and_then(KeptReferences::copy);
-        let arguments = NodeEncoder { body: body.copy(), references, failed: None, guest: None };
+        let arguments = NodeEncoder { body: body.copy(), references, failed: None, audience: None };
         Request {
             target,
             method,
@@ -127,7 +98,6 @@ impl Request<KeptArguments> {
             is_new,
             is_attempt,
             is_intercepted,
-            login,
         }
     }
 

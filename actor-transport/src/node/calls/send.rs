@@ -19,14 +19,13 @@ use super::{
     arguments::decode_here,
     encoded::Encoded,
     pending::{PendingCast, PendingReply},
-    request::{Request, RequestLogin},
+    request::Request,
 };
 use crate::{
     node::{
         Inner, Node, PeerLink,
         forwarder::Forwarded,
         intercept::outgoing,
-        own_logins::{Stamp, login_ended, succession::Reached},
         runtimes::before,
         streams::remote::{end_with_call, is_stream_list},
     },
@@ -41,11 +40,11 @@ impl Node {
     pub(crate) fn send(&self, mut request: Request, waker: &Waker) -> Sending {
         let inner = &self.inner;
         let target = request.target;
-        if !request.is_attempt && !request.is_intercepted {
-            request.login = RequestLogin::Stamped(inner.own_logins.stamp_of(&request.header));
-            if let Some(interceptors) = Interceptors::of_call(&request.header) {
-                return Sending::Later(outgoing::send(self.clone(), interceptors, request));
-            }
+        if !request.is_attempt
+            && !request.is_intercepted
+            && let Some(interceptors) = Interceptors::of_call(&request.header)
+        {
+            return Sending::Later(outgoing::send(self.clone(), interceptors, request));
         }
         if self.known_link(target.node()).is_none() {
             if let Some(route) = inner.extensions.route(&target) {
@@ -55,11 +54,6 @@ impl Node {
             } else if target.node() == inner.id {
                 return Sending::Later(failed(not_here(inner, &request)));
             }
-        }
-        if inner.has_succession_at(target.node())
-            && let RequestLogin::Stamped(stamp) = request.login
-        {
-            return Sending::Later(self.clone().send_after_succession(request, stamp));
         }
         if !IN_PAGE && (inner.is_behind() || request.header.is_json()) {
             return Sending::Later(self.clone().send_later(request));
@@ -71,17 +65,6 @@ impl Node {
     #[inline(never)]
     pub(crate) fn begin_call(&self, request: Request, waker: &Waker) -> Awaited<'_, Self> {
         Box::pin(TypedReply { inner: &self.inner, method: request.method, sending: self.send(request, waker) })
-    }
-
-    /// Sends a request once it is known which login it has to use.
-    #[cold]
-    fn send_after_succession(self, request: Request, stamp: Stamp) -> Replying {
-        let inner = self.inner.clone();
-        let header = request.header.times();
-        let server = request.target.node();
-        let reached = if request.is_attempt { Reached::ByName } else { Reached::ByReference };
-        let sending = Box::pin(async move { self.send_later(request).await });
-        Box::pin(async move { inner.after_succession(server, (stamp, reached), &header, sending).await })
     }
 
     /// Sends a request that has to wait first. After a stall of the runtime, it waits until the node has caught up with
@@ -143,12 +126,8 @@ impl Node {
         let node = request.target.node();
         let link = match self.known_link(node) {
             Some(link) => link.clone(),
-            None => self.find_link(node, request.login)?,
+            None => self.find_link(node)?,
         };
-        // After the link is found, because a change of the user is recorded before its connection begins.
-        if let RequestLogin::Stamped(stamp) = request.login {
-            link.check_login(stamp)?;
-        }
         if self.inner.settings.wants_spans() {
             self.note_address(node);
         }
@@ -157,16 +136,7 @@ impl Node {
 
     /// Returns the link for a request whose handle knows no open one.
     #[inline(never)]
-    fn find_link(&self, node: NodeId, login: RequestLogin) -> Result<Arc<PeerLink>, SystemError> {
-        match (login, self.link.get()) {
-            // The next link may have another login. The closed one refuses the attempt, and its sender looks again.
-            (RequestLogin::OfLink, Some(closed)) if closed.peer() == node => return Ok(closed.clone()),
-            // A request from before a logout must not dial.
-            (RequestLogin::Stamped(stamp), _) if self.inner.own_logins.refuses(node, stamp) => {
-                return Err(login_ended());
-            }
-            _ => {}
-        }
+    fn find_link(&self, node: NodeId) -> Result<Arc<PeerLink>, SystemError> {
         self.link_to(node).inspect(|link| self.remember_link(link))
     }
 

@@ -22,6 +22,7 @@ use super::{
     handshake::{receive, send},
     identity::{PeerIdentity, check},
     login::{PendingUser, log_in},
+    own_user::{NO_USER, hash_of_user},
     refused::RefusedReason,
     terms::{MadeBy, Side, Standing, Terms},
     tls_proxy::dismiss_stand_in,
@@ -36,7 +37,6 @@ use crate::{
             guard::{LinkGuard, LinkTask},
             reader,
         },
-        own_logins::{NO_USER, hash_of_user},
         runtimes::before,
     },
     protocol::{CloseReason, Goodbye, Handshake, HandshakeError, PeerHello, Progress, Reject, feature, survives},
@@ -180,7 +180,12 @@ fn link_for(
         inner.check_loans();
         accepted
     } else {
-        inner.note_dial_back(hello.node);
+        // This node's calls would use that connection, and lose their user.
+        if inner.connector.own_user.is_named_by(hello.node) && inner.peers.attached(hello.node).is_none() {
+            return Err(Reject::Unauthorized(
+                "the node has logged in at this server, and so connects by itself".into(),
+            ));
+        }
         dismiss_stand_in(inner, peer.proof(), hello);
         // The dialer has one link to this node, so it has given up any connection as a guest.
         inner.dismiss_guest(hello.node);
@@ -215,14 +220,17 @@ fn links_of_dialer(inner: &Inner, hello: &PeerHello, peer: &PeerIdentity) -> Vec
 
 /// Returns the refusal of a second connection from a node that is connected already.
 ///
-/// A dialer that must not use the login of another connection gets this node's id if neither connection has a login.
-/// That allows it to share the first one.
+/// A dialer that must not use the login of another connection gets this node's id if both connections have the same user,
+/// or if neither has a login. That allows it to share the first one.
 fn refuse_duplicate(inner: &Inner, hello: &PeerHello, terms: &Terms, peer: &PeerIdentity) -> Reject {
     let is_asking = hello.features & feature::LOGIN != 0;
-    let has_no_login =
-        |link: &Arc<PeerLink>| link.is_attached() && link.side() != Some(Side::Acceptor { has_login: true });
+    let may_share = |link: &Arc<PeerLink>| match &terms.user {
+        _ if !link.is_attached() => false,
+        Some(user) => link.user() == Some(&user.name),
+        None => !terms.has_login() && link.side() != Some(Side::Acceptor { has_login: true }),
+    };
     let links = links_of_dialer(inner, hello, peer);
-    if is_asking && !terms.has_login() && !links.is_empty() && links.iter().all(has_no_login) {
+    if is_asking && !links.is_empty() && links.iter().all(may_share) {
         // The answer to a dialer that only asks for this node's id.
         Reject::NodeReplaced { actual: inner.id }
     } else {

@@ -2,7 +2,7 @@
 //!
 //! Requests for an address share one dial. It has a task of its own, so it goes on when they give up.
 //!
-//! A session that has a user serves only the closure or the address that has made it: see `Inner::may_use`. If a login
+//! A session that has a user serves only the closures and addresses that have had this user: see `Inner::may_use`. If a login
 //! is refused, the node remembers that for the address, and from then on dials it only when there is a request.
 
 use std::{sync::Arc, time::Duration};
@@ -18,11 +18,12 @@ use super::{
     failure::{Failure, not_connected, unauthorized},
     handshake::{Connected, NO_NODE},
     known_addresses::{Endpoint, FailedDial},
+    own_user::{ONE_USER, user_in},
     terms::Side,
 };
 use crate::{
     Address,
-    node::{Inner, NodeStage, PeerLink, own_logins::login_ended},
+    node::{Inner, NodeStage, PeerLink},
 };
 
 /// For how long the IP addresses of a host are used to try each of its servers.
@@ -110,7 +111,6 @@ impl Inner {
     /// Returns the link for an endpoint. Concurrent requests share one dial, which has its own task and so outlives them.
     async fn share_dial(self: &Arc<Self>, endpoint: Endpoint, reuses_failure: ReusesFailure) -> Linked {
         let asked_at = now();
-        let stamp = self.own_logins.stamp();
         let address = endpoint.address.clone();
         let fails = |why: &str| not_connected(&address.shown(), why.into());
         self.caught_up().await;
@@ -126,19 +126,13 @@ impl Inner {
         if let Some(link) = self.attached_at(&endpoint) {
             return Ok(link);
         } else if let Some(failed) = failed.as_ref().filter(|failed| reuses_failure(failed, asked_at)) {
-            // The next dial may log in as another user, and must not run the requests that have waited for it.
-            self.note_outage_at(&address);
             return Err(failed.error.clone());
         }
         let (sender, linked) = oneshot::channel();
         let inner = self.clone();
         self.runtimes.serve(Box::pin(async move {
             let begun = now();
-            let has_logged_out = || inner.has_logged_out(&endpoint.address, stamp);
-            let dialing = inner.own_logins.unless(&has_logged_out, Box::pin(inner.dial_endpoint(&endpoint)));
-            let Some(linked) = inner.unless_closed(dialing).await else { return };
-            // This is no failure of the address, so the requests after the logout do not get it.
-            let Some(linked) = linked else { return drop(sender.send(Err(login_ended()))) };
+            let Some(linked) = inner.unless_closed(Box::pin(inner.dial_endpoint(&endpoint))).await else { return };
             inner.connector.known_at.end_doubt(&endpoint);
             *failed = match &linked {
                 Ok(_) => None,
@@ -167,20 +161,19 @@ impl Inner {
 
     /// Returns `false` if the requests for an address must not use this link, because it may have another login.
     pub(crate) fn may_use(&self, link: &Arc<PeerLink>, address: &Address) -> bool {
+        let has_user = self.connector.own_user.is_named_at(address);
         match (link.side(), self.connector.closures.get(address)) {
-            // Only a dialer logs in.
-            (None | Some(Side::Acceptor { .. }), _) | (Some(Side::Dialer), None) => true,
-            (_, Some(closure)) => closure.may_use(link),
-            (Some(Side::User(_)), None) => link.dialed.get().is_some_and(|(dialed, _)| dialed == address),
+            (None, _) => true,
+            (Some(Side::User), _) => has_user,
+            (Some(Side::Dialer), Some(closure)) => !has_user && closure.may_use(link),
+            (Some(Side::Dialer | Side::Acceptor { .. }), _) => !has_user,
         }
     }
 
     /// Marks an address as denied because its node is connected with another login, and returns the error for that.
     fn other_login(&self, address: &Address) -> SystemError {
         self.connector.known_at.set_denied(address, true);
-        let why = "its node is connected already, perhaps as another user; clone the `Dial` or use the address of that \
-             connection, call `log_out` for it, or start a node for each user";
-        unauthorized(&address.shown(), why.into())
+        unauthorized(&address.shown(), format!("its node is connected already, perhaps with another login; {ONE_USER}"))
     }
 
     /// Connects to whichever node answers at an endpoint.
@@ -194,7 +187,27 @@ impl Inner {
         }
         // No node has the id `NO_NODE`, so a dial that expects it fails with `Replaced` and the peer's real id.
         let expected = if self.peers.may_have_link_at(address) { Some(NO_NODE) } else { None };
+        let had_user = self.connector.own_user.is_named();
+        let linked = self.dial_expecting(endpoint, expected).await;
+        // Another address has logged in meanwhile. Only a dial that asks can learn whether this one has the same user.
+        if !had_user && self.connector.own_user.is_named() && matches!(linked, Err(SystemError::Unauthorized { .. })) {
+            return Box::pin(self.dial_expecting(endpoint, None)).await;
+        }
+        linked
+    }
+
+    /// Dials an endpoint once, for any node or only to ask for its id, and returns the link to the node that answers.
+    async fn dial_expecting(self: &Arc<Self>, endpoint: &Endpoint, expected: Option<NodeId>) -> Linked {
+        let address = &endpoint.address;
+        let asks_to_share = expected.is_none() && self.connector.own_user.is_named();
         let mut answer = connect(self, endpoint, expected).await;
+        // A server that is connected already answers with its id if this address has the same user (see `refuse_duplicate`).
+        if asks_to_share
+            && let Err(Failure::Replaced(node)) = &answer
+            && self.peers.attached(*node).is_some_and(|link| link.side() == Some(Side::User))
+        {
+            self.connector.own_user.confirm_at(address);
+        }
         if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
             answer = connect(self, endpoint, Some(NO_NODE)).await;
         }
@@ -221,21 +234,13 @@ impl Inner {
         } else if let Some(link) = self.peers.attached(node)
             && !self.may_use(&link, address)
         {
-            if !self.is_successor(&link, address) {
-                return Err(self.other_login(address));
-            }
-            self.replace_login(&link, address).await?;
+            return Err(self.other_login(address));
         }
         self.peers.answered(node, address);
         let link = self.link_by_id(node)?;
         link.settled().await;
         let Some(error) = link.failure() else {
-            if self.may_use(&link, address) {
-                return Ok(link);
-            }
-            // A dial of the former login may have come first. The next attempt replaces its connection.
-            let is_temporary = self.is_successor(&link, address);
-            return Err(if is_temporary { Failure::Duplicate.at(&address.shown()) } else { self.other_login(address) });
+            return if self.may_use(&link, address) { Ok(link) } else { Err(self.other_login(address)) };
         };
         // A load balancer may not lead to the same node again.
         if (matches!(error, SystemError::NodeReplaced { .. }) || self.connector.known_at.is_shared(address))
@@ -247,8 +252,8 @@ impl Inner {
         Err(error)
     }
 
-    /// Has a closure make a connection. If its node is connected already, the two share that connection unless one has a login.
-    /// A connection with a login makes way if its own closure no longer needs it.
+    /// Has a closure make a connection. If its node is connected already, the two share that connection unless their logins
+    /// may differ. Then the first one makes way if its own closure no longer needs it.
     async fn dial_closure(self: &Arc<Self>, endpoint: &Endpoint, closure: &Closure) -> Linked {
         let address = &endpoint.address.shown();
         let try_again = || Failure::Duplicate.at(address);
@@ -258,8 +263,7 @@ impl Inner {
             let mut earlier = self.peers.links();
             earlier.retain(|link| link.is_attached());
             let mut answer = connect(self, endpoint, None).await;
-            // The peer refuses a second connection with its id if neither connection has a login (see
-            // `refuse_duplicate`).
+            // The peer refuses a second connection with its id if the two may be shared (see `refuse_duplicate`).
             let may_share = matches!(answer, Err(Failure::Replaced(_)));
             // Ask which node it is. That makes the peer's `accept` fail, so it happens only after a refusal.
             if matches!(answer, Err(Failure::Duplicate)) {
@@ -278,42 +282,41 @@ impl Inner {
             if self.may_use(&link, &endpoint.address) {
                 return Ok(link);
             } else if !earlier.iter().any(|known| Arc::ptr_eq(known, &link)) {
-                return Err(try_again());
+                continue;
             }
-            if may_share {
-                closure.shares(&link);
-                return Ok(link);
+            if !may_share {
+                self.replace_connection(&link, &endpoint.address).await?;
+                continue;
             }
-            let has_owner = self.connector.closures.values().iter().any(|other| other.has_made(&link));
-            if !has_owner && !self.is_successor(&link, &endpoint.address) {
-                return Err(self.other_login(&endpoint.address));
+            if link.side() == Some(Side::User) {
+                self.connector.own_user.confirm_at(&endpoint.address);
             }
-            self.replace_login(&link, &endpoint.address).await?;
+            closure.shares(&link);
+            return if self.may_use(&link, &endpoint.address) {
+                Ok(link)
+            } else {
+                Err(self.other_login(&endpoint.address))
+            };
         }
     }
 
-    /// Ends a link, so that another address can log in at its peer.
+    /// Ends the link of another closure, so that the closure of `address` can connect to its peer.
     ///
     /// # Errors
-    /// Fails if the program still uses the link's login.
-    async fn replace_login(&self, link: &Arc<PeerLink>, address: &Address) -> Result<(), SystemError> {
-        // The last messages of the former user have to arrive first.
+    /// Fails unless a closure has made the link, and the program no longer uses it.
+    async fn replace_connection(&self, link: &Arc<PeerLink>, address: &Address) -> Result<(), SystemError> {
+        let owner = self.connector.closures.values().into_iter().find(|closure| closure.has_made(link));
+        let owner = owner.ok_or_else(|| self.other_login(address))?;
+        // The last messages of that closure have to arrive first.
         let round_trip = timeout(self.limits.dial_time_max, link.round_trip()).await;
         round_trip.map_err(|_| Failure::Duplicate.at(&address.shown()))?;
-        let owner = self.connector.closures.values().into_iter().find(|closure| closure.has_made(link));
-        if !self.is_successor(link, address)
-            && !link.is_closed()
-            && owner.as_ref().is_none_or(|owner| owner.needs(link))
-        {
+        if !link.is_closed() && owner.needs(link) {
             return Err(self.other_login(address));
         }
-        if let Some(owner) = owner {
-            owner.give_up();
-        }
-        // This node may dial the peer as soon as the link has ended. It must then use the new login, and no other.
-        let has_user = matches!(link.side(), Some(Side::User(_)));
+        owner.give_up();
+        // This node may dial the peer as soon as the link has ended. It must then use the new closure, and no other.
         self.peers.answered(link.peer(), address);
-        self.peers.retain_addresses(link.peer(), |known| known == address || !(has_user || known.is_of_closure()));
+        self.peers.retain_addresses(link.peer(), |known| known == address || !known.is_of_closure());
         link.dismiss();
         Ok(())
     }
@@ -329,7 +332,11 @@ impl Inner {
         let node = connection.agreed.peer().node;
         self.connector.known_at.set(endpoint, node);
         self.peers.answered(node, &endpoint.address);
-        connection.forget_other_logins(self, &endpoint.address);
+        connection.forget_other_closures(self, &endpoint.address);
+        if user_in(connection.agreed.peer()).is_some() {
+            // The login has moved, for example to a URL with a new token. The refused one must not hold back later dials.
+            self.peers.retain_addresses(node, |known| !self.connector.known_at.is_denied(known));
+        }
         let features = connection.agreed.peer().features;
         let link = self.adopt(connection).ok()?;
         if let Some(closure) = closure {

@@ -50,30 +50,20 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 /// them is dropped, unless references or streams still depend on it. A copy of such a service on another node cannot
 /// connect, and its calls fail with `BadAddress`.
 ///
-/// **Two nodes have one connection, and a `Dial` never uses the login of another one.** If the closure leads to a node that this one
-/// has dialed already:
+/// **Two nodes have one connection.** If the closure leads to a node that this one has dialed already:
 ///
-/// - It shares that connection if the peer gives neither of the two a [user](crate::Accept::user) or a [value](crate::Accept::with).
-/// - Otherwise it replaces the connection of a `Dial` whose services were dropped. References and streams keep that connection if it
-///   has no user, or if the program has used both `Dial`s at the same time. [`log_out`](crate::Node::log_out) always ends it.
-/// - Otherwise its calls fail with `Unauthorized`. For several users at once, start several nodes, or use
-///   [credentials](actor_core::ActorRef::with_credential).
+/// - It shares that connection if the peer gives both the same [user](crate::Accept::user), or neither a user nor a
+///   [value](crate::Accept::with).
+/// - Otherwise it replaces the connection of a `Dial` whose services, references and streams were dropped.
+/// - Otherwise its calls fail with `Unauthorized`.
 ///
 /// # Logins
-/// These rules apply if the server gives the connection a [user](crate::Accept::user), whether the client dials a closure or a URL.
+/// **A node is one user for its life:** the first [user](crate::Accept::user) that a server names for its connection, whether it dials
+/// a closure or a URL. If a server later names another user, or none where it has named one, the node closes that connection and sends
+/// nothing over it. The calls fail with `Unauthorized`, and each further call dials again.
 ///
-/// A client has one login at a server, or at all addresses of one service or of replicas. It has no user at other nodes, such as the
-/// other members of that server's cluster. A lost connection does not end a login, as long as the same user comes back. These events do:
-///
-/// | event | the login's connections | its live values |
-/// |---|---|---|
-/// | The client calls [`log_out`](crate::Node::log_out). | are closed | end with `Unauthorized` |
-/// | A server refuses the login, for example after `dismiss_user`. | go on at other servers | end with `Unauthorized` |
-/// | A server names another user, for example because a cookie has changed. | are closed | go on as the next user |
-///
-/// Calls and messages that were not sent then fail with `Unauthorized`. Streams and calls in flight fail with `Network`. The outcome of
-/// such a call is `Unknown`, and `exactly_once` does not repeat it. A call that is made while no user is logged in belongs to the next
-/// login. The exception is a call that waits through an outage after a refusal: it still belongs to the refused user.
+/// To log out or to change the user, [shut the node down](crate::Node::shutdown), and start a new one. For several users on one node,
+/// use [credentials](actor_core::ActorRef::with_credential).
 ///
 /// ## Refusals
 /// The closure reports a refused login with an `io::Error` of the kind `PermissionDenied`, by itself or in a `Box<dyn Error>`. An error
@@ -103,27 +93,6 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 /// If only some replicas refuse a login, calls go to the others, and the client keeps dialing the refusing ones. So call `dismiss_user`
 /// on each server.
 ///
-/// ## Without `log_out`
-/// **Call `log_out` whenever the user changes.** The rules below cover only some changes without it. For example, the node cannot tell
-/// users apart who have only a [value](crate::Accept::with) and no name.
-///
-/// The client cannot see when a cookie changes. If a call itself causes a dial, it runs as the user that this dial logs in. A call that
-/// has to wait through an outage belongs to the former user, and fails if another user comes back. So does a call that waits for a
-/// connection which you give to the node.
-///
-/// While the services of one `Dial` or URL exist, calls through a second one to the same server fail with `Unauthorized`, and entities
-/// are called as the first user. A task that awaits a call still holds its service, and a login by `lookup` or `connect` has no service
-/// to drop. If you drop all those services, and make one with the second `Dial` or URL, that replaces the login:
-///
-/// - The next call of an entity or a plain reference at that server dials the new `Dial` or URL, and waits for it. If the new login is
-///   refused, the call fails. The former login goes on if the new one leads to another server, or if you drop its services before it
-///   has logged in.
-/// - While the new `Dial` or URL cannot connect, entities fail, and **plain references go on as the former user.** Their calls cause
-///   further attempts, and wait for those only while the former login has no connection.
-/// - **Behind a load balancer, a new `Dial` may lead to another server, so call `log_out` for the former one.**
-/// - A URL is dialed for this only if it has the former one's host and port, or if it is a WebSocket that follows a `Dial`.
-/// - If you have called through both at the same time, the references and streams of the former login keep it until you call an entity.
-///
 #[cfg_attr(not(doctest), doc = include_str!("../../examples/dial.md"))]
 #[doc(alias("connector", "custom_io"))]
 #[derive(Clone)]
@@ -142,7 +111,7 @@ pub(crate) struct Closure {
     /// `true` unless the server has ruled out that the latest connection is a serial line, which the next one would use
     /// again.
     may_be_line: AtomicBool,
-    /// A link without a login that was made in another way, and that the peer has let this closure use.
+    /// A link that was made in another way, and that the peer has let this closure use.
     shared: Mutex<Weak<PeerLink>>,
     /// The number of services that dial with this closure.
     services: AtomicUsize,
@@ -317,7 +286,7 @@ impl Closure {
         self.may_use(link) && (self.services.load(Ordering::Relaxed) > 0 || link.has_references_or_streams())
     }
 
-    /// Forgets the closure's link, so that another login can replace it.
+    /// Forgets the closure's link, so that another closure can replace it.
     pub(super) fn give_up(&self) {
         lock(&self.latest).take();
     }

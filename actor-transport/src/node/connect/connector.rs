@@ -2,7 +2,7 @@
 
 use std::{net::IpAddr, sync::OnceLock};
 
-use actor_core::{LogLimit, NodeId, OneLine, catch_panic};
+use actor_core::{LogLimit, OneLine, catch_panic};
 
 use super::{
     catching_up::CatchingUp,
@@ -12,6 +12,7 @@ use super::{
     known_addresses::KnownAddresses,
     listening::Listening,
     login::Logouts,
+    own_user::OwnUser,
     refused::{OnRefused, RefusedConnection, RefusedReason},
     resolver::Resolver,
     tokens::Tokens,
@@ -20,7 +21,7 @@ use super::{
 };
 use crate::{
     Address, TransportError,
-    node::{link::closing::ClosingLinks, own_logins::succession::Succession},
+    node::link::closing::ClosingLinks,
     protocol::{Reject, Secret},
     transport::Connection,
     weak_table::WeakTable,
@@ -35,8 +36,7 @@ pub(crate) struct Connector {
     pub(crate) closures: WeakTable<Address, Closure>,
     /// The logins in flight, by arbitrary numbers.
     pub(super) logins: WeakTable<u64, Logouts>,
-    /// The changes of this node's own logins that requests wait for, by their servers.
-    pub(crate) successions: WeakTable<NodeId, Succession>,
+    pub(super) own_user: OwnUser,
     pub(super) tokens: Tokens,
     pub(super) resolver: Resolver,
     pub(super) crossings: Crossings,

@@ -1,10 +1,6 @@
 //! Connects to a node: tries its addresses, and the IP addresses of each.
 
-use std::{
-    pin::pin,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, NodeId, Pauses, SystemError, later};
 use actor_wire::{
@@ -15,13 +11,12 @@ use actor_wire::{
 use super::{
     by_address::SOCKETS_TIME,
     failure::{Failure, not_connected, unauthorized},
-    given::address_of_session,
     handshake::{Connected, NO_NODE, shake_hands},
     identity::is_id_for,
     known_addresses::Endpoint,
     known_nodes::DialStage,
     peers::Ownership,
-    terms::{Side, Terms},
+    terms::Terms,
 };
 use crate::{
     Address,
@@ -31,7 +26,6 @@ use crate::{
             guard::{LinkGuard, LinkTask},
             writer,
         },
-        own_logins::Stamp,
         runtimes::before,
     },
     protocol::Reject,
@@ -60,14 +54,10 @@ const BALANCED_ATTEMPTS_MAX: usize = 64;
 async fn dial(link: &Arc<PeerLink>) {
     let inner = &link.inner;
     let node = link.peer();
-    if let Some(retry_at) = inner.peers.retry_at(node) {
-        // The user may change while calls wait.
-        if retry_at > now() {
-            inner.note_outage_of(node);
-        }
-        if timeout_at(retry_at.into(), link.settled()).await.is_ok() {
-            return;
-        }
+    if let Some(retry_at) = inner.peers.retry_at(node)
+        && timeout_at(retry_at.into(), link.settled()).await.is_ok()
+    {
+        return;
     }
     let Some(error) = inner.peers.slow_refusal(node) else { return try_addresses(link).await };
     if timeout(RETURN_WAIT, try_addresses(link)).await.is_err() {
@@ -92,9 +82,11 @@ async fn try_addresses(link: &Arc<PeerLink>) {
     // Stays `true` if no address has a listener.
     let mut is_gone = true;
     let mut addresses = inner.peers.addresses(node);
-    // Any other address than the one that has answered last would log in as another user, or as none.
-    if inner.own_logins.read(|table| table.has_user_at(node)) {
-        addresses.truncate(1);
+    // The other addresses of a server that has named the user would name none. The first one has answered last.
+    let own_user = &inner.connector.own_user;
+    if own_user.is_named_by(node) {
+        let first = addresses.first().cloned();
+        addresses.retain(|address| Some(address) == first.as_ref() || own_user.is_named_at(address));
     }
     // Addresses that do not leave the machine come first.
     addresses.sort_by_key(|address| !inner.is_local(address));
@@ -103,11 +95,6 @@ async fn try_addresses(link: &Arc<PeerLink>) {
         addresses.retain(|address| !(address.is_unspecified() && inner.addresses.contains(address)));
     }
     for address in addresses {
-        if inner.own_logins.read(|table| table.is_retired(&address)) {
-            tried.push(address.shown());
-            last = "its login has ended, and its services are dropped".into();
-            continue;
-        }
         let until = later(now(), inner.limits.handshake_time_max);
         let mut wait = DUPLICATE_WAIT;
         let attempt = loop {
@@ -130,6 +117,10 @@ async fn try_addresses(link: &Arc<PeerLink>) {
                 wait = DUPLICATE_WAIT / 2;
                 continue;
             }
+            // This node refuses that dial, which would come as a guest. At the same pace, the two would collide each time.
+            if inner.lent.awaits(node) && !inner.peers.is_trusted(node) {
+                wait = DUPLICATE_WAIT / 2;
+            }
             // The peer prefers its own dial. That connection arrives soon, unless it fails.
             inner.peers.set_dial(link, DialStage::Waiting);
             if timeout(wait.min(inner.limits.handshake_time_max), link.settled()).await.is_ok() {
@@ -140,15 +131,9 @@ async fn try_addresses(link: &Arc<PeerLink>) {
             is_gone = false;
         }
         match attempt {
-            // Another user has logged in, so `note_login` has failed the link. The connection gets a new one.
-            Ok(connection) if link.is_closed() && matches!(connection.terms.side, Side::User(_)) => {
-                connection.forget_other_logins(inner, &address);
-                drop(inner.adopt(connection));
-                return;
-            }
             Ok(connection) => {
                 inner.peers.connected(&connection.hello());
-                connection.forget_other_logins(inner, &address);
+                connection.forget_other_closures(inner, &address);
                 connection.begin(link);
                 return;
             }
@@ -221,9 +206,8 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId) -> Result<Co
     let mut attempts = 0;
     loop {
         let mut answers = Vec::new();
-        let dialed = inner.own_logins.stamp();
         let connecting: Connecting<'_> = Box::pin(try_sockets(inner, endpoint, Some(node), &mut answers));
-        let attempt = inner.note_dial(address, dialed, connecting.await);
+        let attempt = inner.note_dial(address, connecting.await);
         attempts += 1;
         let answered = match &attempt {
             Ok(_) | Err(Failure::Duplicate) => node,
@@ -257,11 +241,7 @@ fn backoff(inner: &Inner, failures: u32) -> Duration {
 impl Inner {
     /// Returns the link to a node. If there is none, creates it and starts to dial. It is never a guest's link.
     pub(crate) fn link_by_id(self: &Arc<Self>, node: NodeId) -> Result<Arc<PeerLink>, SystemError> {
-        let (link, is_new) = self.peers.link(self, node).inspect_err(|error| {
-            if matches!(error, SystemError::Connect { .. }) {
-                self.note_outage_of(node);
-            }
-        })?;
+        let (link, is_new) = self.peers.link(self, node)?;
         if link.guest.is_some() {
             if self.peers.addresses(node).is_empty() {
                 return Err(SystemError::UnknownNode { node });
@@ -277,33 +257,17 @@ impl Inner {
                 dial(&guard.link).await;
                 guard.release();
             }));
-        } else if link.side().is_none() {
-            self.note_joined_wait(link.oldest_stamp.load(Ordering::Relaxed));
         }
         Ok(link)
     }
 
-    /// Records the result of a dial that has begun at `dialed`. Fails it if the program has logged out since.
-    fn note_dial(
-        &self,
-        address: &Address,
-        dialed: Stamp,
-        mut attempt: Result<Connected, Failure>,
-    ) -> Result<Connected, Failure> {
-        if self.has_logged_out(address, dialed) {
-            return Err(Failure::Denied("the user has logged out".into()));
-        }
+    /// Records the result of a dial. Drops its connection if that would change the user of this node.
+    fn note_dial(&self, address: &Address, attempt: Result<Connected, Failure>) -> Result<Connected, Failure> {
+        let attempt = attempt.and_then(|connection| {
+            self.admit_user(Some(address), connection.agreed.peer())?;
+            Ok(connection)
+        });
         self.connector.known_at.set_denied(address, matches!(attempt, Err(Failure::Denied(_))));
-        match &mut attempt {
-            Ok(connection) => {
-                connection.terms.dialed = Some((address.clone(), dialed));
-                connection.note_login(self, address, dialed);
-            }
-            Err(Failure::Replaced(node)) => self.note_answer(address, *node),
-            Err(Failure::Duplicate) => {}
-            Err(Failure::Denied(_)) => self.note_refusal(address),
-            Err(_) => self.note_outage_at(address),
-        }
         attempt.map_err(|failure| failure.without_secrets_of(address))
     }
 
@@ -327,9 +291,8 @@ impl Inner {
     ///
     /// An address that has never had a user may only have a proxy that fails for a while. Its subscribers go on dialing.
     pub(crate) fn awaits_login_at(&self, node: NodeId) -> bool {
-        let has_login = |address: &Address| {
-            IN_PAGE || address.is_of_closure() || self.own_logins.read(|table| table.has_had_login_at(address))
-        };
+        let has_login =
+            |address: &Address| IN_PAGE || address.is_of_closure() || self.connector.own_user.is_named_at(address);
         self.peers
             .addresses(node)
             .iter()
@@ -377,22 +340,12 @@ pub(super) async fn greet_over(
 ) -> Result<Arc<PeerLink>, SystemError> {
     let remote = connection.remote();
     let time = terms.handshake_time(&inner.limits);
-    // No request has caused this connection, so those that wait for one were made under the former login.
-    inner.own_logins.record(|table| table.note_outage(&|login| inner.peer_at(&login.address).is_some()));
-    let dialed = inner.own_logins.stamp();
     let greeting = timeout(time, shake_hands(&inner, connection, None, terms));
     let connected = inner.unless_closed(greeting).await.ok_or(SystemError::ShuttingDown)?;
     let connected = connected
         .unwrap_or_else(|_| Err(silent_for(time, "handshake_time_max")))
         .map_err(|failure| failure.at(&remote))?;
-    let server = connected.agreed.peer().node;
-    let address = address_of_session(server)?;
-    if inner.has_logged_out(&address, dialed) {
-        return Err(unauthorized(&remote, "the user has logged out".into()));
-    }
-    inner.note_outage_of(server);
-    connected.note_login(&inner, &address, dialed);
-    connected.forget_other_logins(&inner, &address);
+    inner.admit_user(None, connected.agreed.peer()).map_err(|failure| failure.at(&remote))?;
     inner.adopt(connected).map_err(|reject| not_connected(&remote, reject.to_string()))
 }
 
@@ -404,9 +357,8 @@ fn silent_for(time: Duration, limit: &str) -> Failure {
 /// Connects and performs the handshake, within the time limit of a dial.
 pub(super) fn connect<'a>(inner: &'a Arc<Inner>, endpoint: &'a Endpoint, expected: Option<NodeId>) -> Connecting<'a> {
     Box::pin(async move {
-        let dialed = inner.own_logins.stamp();
         let attempt = try_sockets(inner, endpoint, expected, &mut Vec::new()).await;
-        inner.note_dial(&endpoint.address, dialed, attempt)
+        inner.note_dial(&endpoint.address, attempt)
     })
 }
 

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     Address, Connection, IntoAddress,
-    node::{Inner, Node, PeerLink, calls::operation::NODE_INSTANCE, own_logins::NO_USER},
+    node::{Inner, Node, PeerLink, calls::operation::NODE_INSTANCE},
 };
 
 /// The scheme of the address that stands for the session with a node.
@@ -72,7 +72,8 @@ impl Node {
     /// # Errors
     /// - [`SystemError::Connect`] if the handshake fails, or if the nodes are connected already. It has 5 s, or the time
     ///   for [silence](ConnectOver::silence_max) if that is longer.
-    /// - [`SystemError::Unauthorized`] if they differ in their shared secrets or the names of their clusters.
+    /// - [`SystemError::Unauthorized`] if they differ in their shared secrets or the names of their clusters, or if the peer
+    ///   names another user than [this node's](crate::Dial#logins).
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/connect_over.md"))]
     #[doc(alias("custom_io", "existing_connection", "connect_with_connector"))]
@@ -286,17 +287,6 @@ pub(super) fn address_of_session(node: NodeId) -> Result<Address, SystemError> {
 }
 
 impl Inner {
-    /// Records that a node connects to this one. If this node has had a login there, the connection does not continue that.
-    pub(super) fn note_dial_back(&self, node: NodeId) {
-        if self.own_logins.read(|table| table.knows(node))
-            && self.peers.attached(node).is_none()
-            && let Ok(address) = address_of_session(node)
-        {
-            self.note_outage_of(node);
-            self.note_login(&address, node, NO_USER, self.own_logins.stamp());
-        }
-    }
-
     /// Returns the id in an address `peer://<id>`: that of a node, or the alias of a guest. Returns `None` for other
     /// addresses, and if the user has a transport for this scheme.
     pub(crate) fn peer_at(&self, address: &Address) -> Option<NodeId> {

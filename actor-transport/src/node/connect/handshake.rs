@@ -11,6 +11,7 @@ use super::{
     crossing::OpenHello,
     failure::Failure,
     identity::PeerIdentity,
+    own_user::user_in,
     refused::RefusedReason,
     terms::{MadeBy, Side, Terms},
     tls_proxy::{Server, dismiss_stand_in, explain_identity, explain_secret},
@@ -19,11 +20,7 @@ use super::{
 };
 use crate::{
     Address, Proof,
-    node::{
-        Inner, PeerLink,
-        link::reader,
-        own_logins::{NO_USER, Stamp},
-    },
+    node::{Inner, PeerLink, link::reader},
     protocol::{Agreed, CloseReason, Goodbye, Handshake, HelloConfig, PeerHello, Progress, Reject, Session, feature},
     transport::{Connection, Receiver, Sender, TransportError, connection::Carries},
 };
@@ -64,30 +61,16 @@ impl Connected {
         hello
     }
 
-    /// Records the user that the peer has named.
-    pub(super) fn note_login(&self, inner: &Inner, address: &Address, dialed: Stamp) {
-        let server = self.agreed.peer();
-        inner.note_login(address, server.node, server.connection.user.unwrap_or(NO_USER), dialed);
-    }
-
-    /// Keeps later dials for the same peer from logging in as another user, by another closure or another URL.
-    pub(super) fn forget_other_logins(&self, inner: &Inner, address: &Address) {
-        let node = self.agreed.peer().node;
-        // A connection without a user may have values that stand for one.
-        if matches!(self.terms.side, Side::User(_)) || inner.own_logins.read(|table| table.logout_of(node)) > 0 {
-            inner.peers.retain_addresses(node, |known| known == address);
-        } else if self.terms.made_by == MadeBy::Closure {
-            inner.peers.retain_addresses(node, |known| known == address || !known.is_of_closure());
+    /// Keeps later dials for the same peer from using another closure, whose login may have other values.
+    pub(super) fn forget_other_closures(&self, inner: &Inner, address: &Address) {
+        if self.terms.made_by == MadeBy::Closure {
+            inner.peers.retain_addresses(self.peer.node(), |known| known == address || !known.is_of_closure());
         }
     }
 
     /// Begins the session on this connection, unless the link has got another connection in the meantime.
     pub(crate) fn begin(self, link: &Arc<PeerLink>) {
         if link.attach(self.agreed, self.peer, self.carries, self.terms, self.token) {
-            // A logout on another thread may not have found the link yet.
-            if link.dialed.get().is_some_and(|(address, stamp)| link.inner.has_logged_out(address, *stamp)) {
-                return link.hang_up_with(Goodbye::Logout);
-            }
             link.set_sender(self.sender, self.carries.bulk_streams);
             reader::start(link, self.receiver, self.rest, self.carries);
         }
@@ -112,11 +95,12 @@ pub(super) async fn shake_hands(
     }
     let open_hello = if expected.is_none() { inner.connector.crossings.open_hello() } else { None };
     // If a hello for any node could cross a dial of the peer (see `crossing.rs`), this node only asks for the id.
-    let only_asks = expected.is_none() && open_hello.is_none() && terms.made_by == MadeBy::Node;
+    let may_log_in = terms.made_by == MadeBy::Closure || (expected.is_none() && inner.connector.own_user.is_named());
+    let only_asks = expected.is_none() && open_hello.is_none() && terms.made_by == MadeBy::Node && !may_log_in;
     let expected = if only_asks { Some(NO_NODE) } else { expected };
     let mut own = HelloConfig { secret, ..inner.hello(expected) };
     retain_meaningful(&mut own.addresses, &remote, &proof);
-    if terms.made_by == MadeBy::Closure {
+    if may_log_in {
         own.features |= feature::LOGIN;
     }
     if may_have_as_guest(inner, expected) {
@@ -162,10 +146,7 @@ pub(super) async fn shake_hands(
                     return Err(Failure::Refused(why));
                 }
                 dismiss_stand_in(inner, peer.proof(), agreed.peer());
-                terms.side = match agreed.peer().connection.user {
-                    None | Some(NO_USER) => Side::Dialer,
-                    Some(user) => Side::User(user),
-                };
+                terms.side = if user_in(agreed.peer()).is_some() { Side::User } else { Side::Dialer };
                 return Ok(Connected {
                     agreed,
                     peer,

@@ -179,17 +179,6 @@ impl KnownAddresses {
         denied.insert(address.clone());
     }
 
-    /// Lets the next request dial an address at once.
-    pub(crate) fn end_pauses(&self, address: &Address) {
-        for (endpoint, attempts) in &lock(&self.0).attempts {
-            if endpoint.address == *address
-                && let Ok(mut failed) = attempts.dial.try_lock()
-            {
-                *failed = None;
-            }
-        }
-    }
-
     /// Returns what the requests for an endpoint share, and adds it if necessary.
     pub(super) fn attempts(&self, endpoint: &Endpoint) -> Arc<SharedAttempts> {
         let attempts = &mut lock(&self.0).attempts;

@@ -20,6 +20,7 @@ mod known_nodes;
 pub(crate) mod listening;
 pub(crate) mod login;
 pub(crate) mod network;
+pub(crate) mod own_user;
 pub(crate) mod peers;
 pub(crate) mod refused;
 pub(crate) mod resolver;

@@ -193,6 +193,7 @@ impl Peers {
         let known = match table.peers.get(&hello.node) {
             Some(peer) if peer.keeps_guest_out && is_dialed(peer) => return Err(Reject::Duplicate),
             Some(peer) if peer.is_member => KnownAs::Member,
+            Some(peer) if is_other(peer) && !peer.addresses.is_empty() => KnownAs::Server,
             Some(peer) if is_other(peer) => KnownAs::Node,
             _ => KnownAs::Nothing,
         };
@@ -362,14 +363,6 @@ impl Peers {
         }
     }
 
-    /// Lets the next call dial a node at once.
-    pub(crate) fn end_pause(&self, node: NodeId) {
-        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
-            peer.retry_at = None;
-            peer.gone = None;
-        }
-    }
-
     /// Returns the error of the last dial, if that was refused slowly and calls wait for the present one.
     pub(crate) fn slow_refusal(&self, node: NodeId) -> Option<SystemError> {
         lock(&self.table).peers.get(&node).filter(|peer| peer.refusal == RefusalSpeed::Slow)?.gone.clone()
@@ -421,12 +414,6 @@ impl Peers {
         if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
             peer.learn_advertised(addresses);
         }
-    }
-
-    /// Returns the nodes that are dialed at this address.
-    pub(crate) fn with_address(&self, address: &Address) -> Vec<NodeId> {
-        let table = lock(&self.table);
-        table.peers.iter().filter(|(_, peer)| peer.addresses.contains(address)).map(|(node, _)| *node).collect()
     }
 
     /// Returns whose address this is, as far as this node can tell.

@@ -8,10 +8,7 @@ use super::{
     identity::PeerValues,
     login::{LoginHook, PendingUser},
 };
-use crate::{
-    Address, Limits,
-    node::{Inner, own_logins::Stamp},
-};
+use crate::{Address, Limits, node::Inner};
 
 /// More frequent pings would exceed what peers accept by default.
 const PING_INTERVAL_MIN: Duration = Duration::from_millis(101);
@@ -47,8 +44,8 @@ pub(crate) enum Standing {
 pub(crate) enum Side {
     #[default]
     Dialer,
-    /// A dialer whose calls the peer runs as the user with this hash.
-    User(u64),
+    /// A dialer whose calls the peer runs as this node's user.
+    User,
     /// `has_login` is `true` if the program has given the connection a user, or values that may stand for one.
     Acceptor { has_login: bool },
 }
@@ -62,8 +59,6 @@ pub(crate) struct Terms {
     pub(crate) shown_to_guest: Arc<[Address]>,
     /// Set at the end of the handshake.
     pub(crate) side: Side,
-    /// The address that this node has dialed, and the stamp of that dial.
-    pub(crate) dialed: Option<(Address, Stamp)>,
     /// Replaces the node's limits on silence and stalls.
     pub(crate) silence_max: Option<Duration>,
     pub(crate) values: PeerValues,

@@ -44,7 +44,6 @@ impl TrustRule {
 /// # use actor_transport::{Node, named};
 /// let builder = Node::builder().trust(named(["*.orders.internal", "admin"]));
 /// ```
-#[doc(alias = "operations_only_for")]
 pub fn named(names: impl IntoIterator<Item = impl Into<String>>) -> TrustHook {
     let names: Vec<String> = names.into_iter().map(Into::into).collect();
     Box::new(move |peer| peer.proven_name().is_some_and(|proven| names.iter().any(|name| covers(name, proven))))

@@ -10,7 +10,7 @@ use actor_core::{BoxFuture, SystemError};
 use actor_wire::{after, lock};
 
 use super::{
-    Locator, is_of_former_login,
+    Locator,
     queue::{Entry, Queued, Stage},
     refuse,
     search::Search,
@@ -18,7 +18,6 @@ use super::{
 use crate::node::{
     Inner, NodeStage,
     calls::send::{Reply, Sending},
-    own_logins::login_ended,
 };
 
 /// Waits for the result of a request's last attempt. If dropped early, withdraws or cancels the request.
@@ -39,9 +38,6 @@ impl Forwarded {
         let forwarder = locator.forwarder();
         if inner.stage() == NodeStage::Closed {
             return refuse(inner, forwarder, &request, SystemError::ShuttingDown);
-        }
-        if request.stamp != inner.own_logins.stamp() && is_of_former_login(inner, &*locator, request.stamp) {
-            return refuse(inner, forwarder, &request, login_ended());
         }
         let waker = waker.clone();
         let mut queue = forwarder.queue();
@@ -68,9 +64,6 @@ impl Forwarded {
             }
         } else {
             queue.wait(&entry);
-            if queue.is_searching {
-                inner.note_joined_wait(queue.search_stamp);
-            }
             drop(queue);
         }
         Sending::Forwarded(Self { entry: Some(entry), expiry: None, has_waker, locator, inner: inner.clone() })

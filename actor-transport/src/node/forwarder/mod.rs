@@ -24,7 +24,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, BoxFuture, CallSide, Header, MethodInfo, NodeId, Outcome, SystemError};
+use actor_core::{ActorId, BoxFuture, CallSide, Header, MethodInfo, Outcome, SystemError};
 use actor_wire::lock;
 use tokio::sync::Notify;
 
@@ -36,7 +36,6 @@ use super::{
         request::{KeptArguments, Request},
         send::{Reply, Sending, count_failed_call, failed},
     },
-    own_logins::Stamp,
 };
 use crate::Limits;
 
@@ -68,11 +67,6 @@ pub(crate) trait Locator: Send + Sync {
 
     /// Waits until later requests can overtake none that went to the former actor: its refusals should have arrived.
     fn await_former<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()>;
-
-    /// Returns the first stamp of the requests whose login has not ended. `found` is the actor's node, if that is known.
-    ///
-    /// Called without the queue locked.
-    fn first_stamp(&self, inner: &Inner, found: Option<NodeId>) -> Stamp;
 
     /// Called when a search has ended. The locator is kept alive until the returned future has completed.
     fn after_search(&self, _: &Inner) -> Option<BoxFuture<'static, ()>> {
@@ -181,7 +175,6 @@ pub(crate) fn forward_request(
         kind: RequestKind::of(&request),
         method: Some(method),
         header: request.header.times(),
-        stamp: request.login.stamp(&inner.own_logins),
         bytes: request.arguments.body.length() as u64,
         has_streams: request.has_streams(),
         send: Box::new(move |to, waker| send(&to.node, request.copy_for(to.actor), waker)),
@@ -190,12 +183,6 @@ pub(crate) fn forward_request(
         Ok(()) => Forwarded::begin(inner, locator, queued, waker),
         Err(error) => refuse(inner, locator.forwarder(), &queued, error),
     }
-}
-
-/// Returns `true` if the login under which a request was made has ended since.
-#[cold]
-pub(crate) fn is_of_former_login(inner: &Inner, locator: &dyn Locator, stamp: Stamp) -> bool {
-    stamp < locator.first_stamp(inner, None) || stamp < locator.forwarder().queue().first_stamp
 }
 
 /// Fails a request that has not entered the queue.
@@ -268,8 +255,7 @@ async fn forward_other<T: Send + 'static>(
             Ok(Reply::None)
         }))
     });
-    let stamp = inner.own_logins.stamp();
-    let queued = Queued { kind, method: None, header, stamp, bytes: 0, has_streams: false, send };
+    let queued = Queued { kind, method: None, header, bytes: 0, has_streams: false, send };
     Forwarded::begin(inner, locator, queued, Waker::noop()).await?;
     lock(&result).take().ok_or(SystemError::Cancelled)
 }

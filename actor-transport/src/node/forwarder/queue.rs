@@ -14,14 +14,13 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, Header, MethodInfo, NodeId, Outcome, Pauses, SystemError};
+use actor_core::{ActorId, Header, MethodInfo, Outcome, Pauses, SystemError};
 use actor_wire::{Instant, later, lock, now, now_or_never};
 
 use super::{Destination, Forwarder, Locator, RENEWAL_TIME, RequestKind, may_wait};
 use crate::node::{
     Inner,
     calls::send::{Reply, Sending},
-    own_logins::Stamp,
 };
 
 #[derive(Default)]
@@ -47,12 +46,6 @@ pub(crate) struct Queue {
     pub(crate) has_unrepeatable: bool,
     /// `true` while the task of the search runs.
     pub(crate) is_searching: bool,
-    /// When that search has begun, or has last seen a login end.
-    pub(super) search_stamp: Stamp,
-    /// The node on which a search has last found the actor.
-    pub(super) found_on: Option<NodeId>,
-    /// Older requests were made for another user than the one that this node has there.
-    pub(super) first_stamp: Stamp,
     /// `true` if the search has to look for the actor although no request waits.
     pub(super) is_outdated: bool,
     /// `true` from the moment at which the search has found the actor, until it has sent the waiting requests.
@@ -69,7 +62,6 @@ pub(super) struct Queued {
     /// The method for which the statistics count the result, if they do.
     pub(super) method: Option<&'static MethodInfo>,
     pub(super) header: Header,
-    pub(super) stamp: Stamp,
     pub(super) bytes: u64,
     /// Streams can be sent only once.
     pub(super) has_streams: bool,

@@ -2,7 +2,7 @@
 
 use std::{mem, pin::pin, sync::Arc};
 
-use actor_core::{NodeId, Pauses, SystemError};
+use actor_core::{Pauses, SystemError};
 use actor_wire::{
     now,
     runtime::{sleep, timeout_at},
@@ -10,12 +10,7 @@ use actor_wire::{
 
 use super::{Destination, Locator, RENEWAL_TIME, RequestKind, queue::Stage};
 use crate::{
-    node::{
-        Inner,
-        connect::backoff,
-        own_logins::{Stamp, login_ended},
-        runtimes::before,
-    },
+    node::{Inner, connect::backoff, runtimes::before},
     waiting::wait_for,
 };
 
@@ -34,7 +29,6 @@ impl Search {
             drop(queue);
             return locator.forwarder().changed.notify_waiters();
         }
-        queue.search_stamp = inner.own_logins.stamp();
         drop(queue);
         let search = Self { inner: inner.clone(), locator: locator.clone(), is_over: false };
         inner.clone().run_until_closed(|_| search.run());
@@ -43,12 +37,10 @@ impl Search {
     /// Locates the actor and sends the waiting requests, for as long as there is work.
     async fn run(mut self) {
         while self.has_work().await {
-            let has_login_ended = || self.has_login_ended();
-            match self.inner.own_logins.unless(&has_login_ended, self.locate()).await {
-                Some(Ok(Some(found))) => self.send_waiting(found).await,
-                Some(Ok(None)) => {}
-                Some(Err(error)) => self.fail_waiting(Stamp::MAX, &error),
-                None => self.leave_login(),
+            match self.locate().await {
+                Ok(Some(found)) => self.send_waiting(found).await,
+                Ok(None) => {}
+                Err(error) => self.fail_waiting(&error),
             }
         }
         if let Some(rest) = self.locator.after_search(&self.inner) {
@@ -71,40 +63,6 @@ impl Search {
             sleep(pause).await;
         }
         self.locator.locate(&self.inner).await
-    }
-
-    /// Returns `true` if the search, or the first request that waits for it, belongs to a login that has ended.
-    fn has_login_ended(&self) -> bool {
-        let first = self.locator.first_stamp(&self.inner, None);
-        let queue = self.locator.forwarder().queue();
-        queue.search_stamp < first || queue.waiting.values().next().is_some_and(|entry| entry.request.stamp < first)
-    }
-
-    /// Gives up all work for a login that has ended. After a logout, only a new request may dial.
-    fn leave_login(&self) {
-        let stamp = self.inner.own_logins.stamp();
-        self.collect_refusals();
-        self.fail_waiting(self.locator.first_stamp(&self.inner, None), &login_ended());
-        let mut queue = self.locator.forwarder().queue();
-        queue.search_stamp = stamp;
-        queue.unconfirmed = None;
-        queue.is_outdated = false;
-        queue.pauses = None;
-    }
-
-    /// Returns the first stamp of the requests that may go to the node on which the actor was just found.
-    fn first_stamp_at(&self, server: NodeId) -> Stamp {
-        let logins = &self.inner.own_logins;
-        let mut first = self.locator.first_stamp(&self.inner, Some(server));
-        let mut queue = self.locator.forwarder().queue();
-        if let Some(former) = queue.found_on.replace(server)
-            && former != server
-            && logins.has_any()
-        {
-            first = first.max(logins.record(|table| table.move_requests(former, server)));
-        }
-        queue.first_stamp = queue.first_stamp.max(first);
-        queue.first_stamp
     }
 
     /// Returns `true` when the actor has to be located: requests wait, or messages are still in flight or unconfirmed
@@ -144,7 +102,6 @@ impl Search {
     async fn send_waiting(&self, to: Destination) {
         let forwarder = self.locator.forwarder();
         let end = now() + RENEWAL_TIME;
-        let first_stamp = self.first_stamp_at(to.actor.node());
         let (former, leaves_messages) = {
             let mut queue = forwarder.queue();
             if !queue.is_confirmed_for(to.actor) {
@@ -183,7 +140,6 @@ impl Search {
             drop(queue);
             entry.change(|state| match state.stage {
                 Stage::Waiting if entry.is_overdue() => entry.expire(&self.inner, forwarder, state),
-                Stage::Waiting if entry.request.stamp < first_stamp => entry.end(forwarder, state, Some(login_ended())),
                 Stage::Waiting => {
                     let mut queue = forwarder.queue();
                     queue.remove(forwarder, &entry);
@@ -210,13 +166,13 @@ impl Search {
         !forwarder.queue().in_flight.is_empty()
     }
 
-    /// Fails the requests that wait now, and are older than `first_kept`.
-    fn fail_waiting(&self, first_kept: Stamp, error: &SystemError) {
+    /// Fails the requests that wait now.
+    fn fail_waiting(&self, error: &SystemError) {
         let forwarder = self.locator.forwarder();
         let waiting: Vec<_> = forwarder.queue().waiting.values().cloned().collect();
         for entry in waiting {
             entry.change(|state| {
-                if matches!(state.stage, Stage::Waiting) && entry.request.stamp < first_kept {
+                if matches!(state.stage, Stage::Waiting) {
                     entry.end(forwarder, state, Some(error.clone()));
                 }
             });
@@ -231,7 +187,7 @@ impl Drop for Search {
             queue.is_searching = false;
             queue.is_sending = false;
             drop(queue);
-            self.fail_waiting(Stamp::MAX, &self.inner.unless_runtime_has_ended(SystemError::ShuttingDown));
+            self.fail_waiting(&self.inner.unless_runtime_has_ended(SystemError::ShuttingDown));
         }
     }
 }

@@ -72,7 +72,7 @@ impl PeerLink {
         let peer = self.peer();
         let remote = OneLine(self.identity.get().map_or("", |identity| identity.remote()));
         if self.guest.is_none() {
-            tracing::debug!(%peer, %remote, "{TEXT}");
+            tracing::info!(%peer, %remote, "{TEXT}");
         } else if let Some(line) = self.inner.guests.claim_lines.admit(peer.to_string()) {
             tracing::warn!(%peer, %remote, skipped = line.skipped, "{TEXT}");
         }
@@ -101,6 +101,23 @@ impl PeerLink {
                 rare.once = Some(once);
                 rare.untied_once = Some(untied);
             });
+        }
+        Ok(())
+    }
+
+    /// Returns `true` if the peer is a guest without a login, on a node that serves users.
+    #[inline]
+    pub(crate) fn is_stranger_among_users(&self) -> bool {
+        self.inner.guests.has_users() && !self.is_trusted() && self.user().is_none()
+    }
+
+    /// Marks a stranger's call that has got no user. An idempotency key that its method passes on would otherwise count as the
+    /// program's own, and so get the result of any user.
+    pub(crate) fn mark_if_without_user(&self, call: &mut Header) -> Result<(), SystemError> {
+        if self.is_stranger_among_users()
+            && let Some(caller) = call.parent.take_if(|caller| caller.user().is_none())
+        {
+            call.parent = Some(caller.and_metadata(OnceId::OWNER, NO_USER)?);
         }
         Ok(())
     }

@@ -11,20 +11,19 @@ pub(crate) mod loans;
 mod references;
 mod rights;
 pub(crate) mod servers;
-mod shown_ids;
 
-use std::sync::{
-    Arc, Mutex, OnceLock,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    hash::RandomState,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use actor_core::{LogLimit, NodeId};
 use actor_wire::{lock, split_mix};
 
-use self::{
-    servers::takes_guests,
-    shown_ids::{IdOwner, ShownIds},
-};
+use self::servers::takes_guests;
 use super::{
     Inner, Node, PeerLink,
     connect::{login::Logouts, terms::Standing},
@@ -42,7 +41,10 @@ const ID_IS_TAKEN: &str = "the guest has the id of a node that this one knows; t
 #[derive(Clone, Copy)]
 pub(crate) enum KnownAs {
     Nothing,
+    /// A node without an address.
     Node,
+    /// A node that this one can dial.
+    Server,
     Member,
 }
 
@@ -68,7 +70,8 @@ pub(crate) struct Guests {
     has_users: AtomicBool,
     /// Limits the lines about guests that claim a user.
     claim_lines: LogLimit,
-    shown_ids: ShownIds,
+    /// The key of the ids in `Guest::id_shown_to`, so that guests cannot find out whose an id is by trying names.
+    id_key: RandomState,
 }
 
 impl Guests {
@@ -80,7 +83,7 @@ impl Guests {
         }
     }
 
-    fn has_users(&self) -> bool {
+    pub(crate) fn has_users(&self) -> bool {
         self.has_users.load(Ordering::Relaxed)
     }
 }
@@ -97,8 +100,6 @@ pub(crate) struct Guest {
     kind: GuestKind,
     /// `true` if a certificate has proven its node id.
     is_proven: bool,
-    /// The user for whom other guests take its node id. Set when one of them is first sent a reference to its actors.
-    id_owner: OnceLock<Arc<IdOwner>>,
     /// Set once the alias was written, perhaps to a store.
     is_alias_used: AtomicBool,
     /// The guest's token for its latest session, which it has to show when it comes back.
@@ -214,6 +215,13 @@ impl Node {
         self.inner.guests.note_user();
     }
 
+    /// Returns `true` once a login, a hook or a peer has named a user to this node.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_users(&self) -> bool {
+        self.inner.guests.has_users()
+    }
+
     /// Returns the addresses of the listeners that are only for guests. They are the first of the node's addresses. For the testkit.
     #[doc(hidden)]
     #[must_use]
@@ -239,10 +247,15 @@ impl Inner {
     }
 
     /// Returns the other nodes that this one may ask for something. Those that have come as guests are not among them.
+    ///
+    /// If it trusts one that it can dial, these are only the trusted ones. A server that it merely calls could claim any entity.
     pub(crate) fn peers_to_ask(&self) -> Vec<crate::PeerInfo> {
         let mut peers = self.peers.list();
         // A guest has no addresses, even if a node that was dialed has its id.
         peers.retain(|peer| peer.id != self.id && (self.guest(peer.id).is_none() || !peer.addresses.is_empty()));
+        if peers.iter().any(|peer| !peer.addresses.is_empty() && self.peers.is_trusted(peer.id)) {
+            peers.retain(|peer| self.peers.is_trusted(peer.id) || !(peer.connected || self.peers.is_server(peer.id)));
+        }
         peers
     }
 
@@ -279,7 +292,7 @@ impl Inner {
         let is_id_taken = match known {
             // A member would take its connection as a guest for its link to this node.
             KnownAs::Member => return Err(self.refusal_of_member(standing)),
-            KnownAs::Node => true,
+            KnownAs::Node | KnownAs::Server => true,
             // A client that does not listen leaves the table of peers with its connection, so its loans are checked, too.
             KnownAs::Nothing => former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node)),
         };
@@ -288,7 +301,7 @@ impl Inner {
                 return Err(Reject::Unauthorized(ID_IS_TAKEN.into()));
             }
             // This node is dialing that one, whose references would not hold on a guest's connection.
-            if self.lent.awaits(node) {
+            if matches!(known, KnownAs::Server) && self.lent.awaits(node) {
                 return Err(Reject::Duplicate);
             }
         }
@@ -337,7 +350,6 @@ impl Inner {
             key: if kind == GuestKind::Client { node } else { alias },
             kind,
             is_proven,
-            id_owner: OnceLock::new(),
             is_alias_used: AtomicBool::new(false),
             token: Mutex::default(),
             has_left: AtomicBool::new(false),

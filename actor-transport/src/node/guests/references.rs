@@ -2,7 +2,7 @@
 //!
 //! Each remote reference has a handle of the node. If its actor belongs to a guest, that handle names the [`Guest`], and its
 //! calls go to no other peer with the same id. Bytes have no handle, so there the guest's alias takes the place of its id.
-//! Only guests are sent the id itself, and the node knows from its loans what they mean by it. `shown_ids.rs` has an exception.
+//! Only guests are sent the id itself, and the node knows from its loans what they mean by it. `id_shown_to` has an exception.
 //!
 //! When the node decodes a reference from a guest, it checks that it has lent that reference to the guest. So it also
 //! lends references to entities that are not open to guests. A guest never releases those, so the node keeps asking
@@ -11,7 +11,10 @@
 //! A stored result is decoded when it is repeated, so that its references can be lent again (`call/once.rs` of
 //! `actor-core`).
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    hash::BuildHasher,
+    sync::{Arc, atomic::Ordering},
+};
 
 use actor_core::{ActorId, NodeId, Peer, SystemError};
 
@@ -121,15 +124,15 @@ impl Node {
 
 impl Guest {
     /// Returns the node id under which the guest with the alias `receiver` is sent this guest's actors.
+    ///
+    /// A guest can come back with the same id as another user. So others get an id that also stands for the user.
     fn id_shown_to(&self, inner: &Inner, receiver: NodeId) -> NodeId {
-        let guests = &inner.guests;
-        let has_own_id = match guests.by_alias.get(&receiver) {
-            Some(receiver) if receiver.node == self.node => receiver.user == self.user,
-            _ => {
-                self.id_owner.get_or_init(|| guests.shown_ids.owner_of(self.node, self.user.clone())).user == self.user
-            }
-        };
-        if has_own_id { self.node } else { guests.shown_ids.id_of_later_user(self.node, self.user.as_deref()) }
+        let is_itself = |receiver: Arc<Self>| receiver.node == self.node && receiver.user == self.user;
+        if self.user.is_none() || inner.guests.by_alias.get(&receiver).is_some_and(is_itself) {
+            return self.node;
+        }
+        let hash = inner.guests.id_key.hash_one((self.node, &self.user));
+        NodeId::from_bits(self.node.to_bits() ^ u128::from(hash | 1))
     }
 
     /// Returns `true` if another user has logged in at the guest's node.

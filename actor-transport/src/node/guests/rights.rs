@@ -55,7 +55,6 @@ impl PeerLink {
     }
 
     /// Lets the peer call an actor without a reference, until the result is dropped. Returns `None` if it needs no pass.
-    #[allow(dead_code, reason = "only extensions need it, and a build may have none that does")]
     pub(crate) fn pass_for(&self, instance: u64) -> Option<Arc<()>> {
         if self.is_trusted() { None } else { Some(self.state::<Passes>().0.get_or_add(instance, || ())) }
     }
@@ -94,6 +93,11 @@ impl Inner {
     /// Returns the advice that ends the text of each failure for lack of trust.
     pub(crate) fn cure_of_trust(&self) -> String {
         let name = if self.name.is_empty() { String::new() } else { format!(" `{}`", self.name) };
-        format!("set `NodeBuilder::trust` on node {}{name}", self.id)
+        let more = if self.connector.trust.is_set() {
+            " so that its hook accepts the peer, which must not be a page or come through `guests()`"
+        } else {
+            ""
+        };
+        format!("set `NodeBuilder::trust` on node {}{name}{more}", self.id)
     }
 }

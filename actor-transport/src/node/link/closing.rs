@@ -63,11 +63,7 @@ impl PeerLink {
 
     /// Tells the peer that the program has ended the session, and ends the link.
     pub(crate) fn hang_up(self: &Arc<Self>) {
-        self.hang_up_with(Goodbye::Protocol("its program has ended the session".into()));
-    }
-
-    /// Sends a goodbye, and ends the link.
-    pub(crate) fn hang_up_with(self: &Arc<Self>, goodbye: Goodbye) {
+        let goodbye = Goodbye::Protocol("its program has ended the session".into());
         // To report the loss once more would disturb the peer's next session.
         if self.is_closed() {
             return self.inner.peers.lost(self);
@@ -110,18 +106,7 @@ impl PeerLink {
     /// Closes the session with `close`, and then ends all that depends on the link: casts become dead letters, running
     /// calls are cancelled, and watchers, loans and extensions learn of the loss.
     fn close_with(&self, why: &CloseReason, close: &dyn Fn(&mut Session)) {
-        if let Some(guest) = &self.guest
-            && matches!(why, CloseReason::PeerGoodbye(Goodbye::Logout))
-            && !self.is_closed()
-        {
-            guest.leave(&self.inner);
-        }
-        let logins = &self.inner.own_logins;
         let lost_casts = self.with(|session| {
-            // Under the session's lock, so that each request that was sent is older than this event.
-            if logins.has_any() && self.side().is_some() && !self.is_closed() {
-                logins.record(|table| table.note_loss(self.key()));
-            }
             let lost_casts = session.lost_casts(why, self.peer);
             close(session);
             lock(&self.token).take();

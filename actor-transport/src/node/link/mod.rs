@@ -77,11 +77,9 @@ impl PeerLink {
                 guest,
                 is_trusted: AtomicBool::new(false),
                 session_order,
-                oldest_stamp: AtomicU64::new(inner.own_logins.stamp()),
                 inner: inner.clone(),
                 identity: OnceLock::new(),
                 origin: OnceLock::new(),
-                dialed: OnceLock::new(),
                 token: Mutex::default(),
                 caller: OnceLock::new(),
                 context_of_arguments: context.clone().with_memory(inbound.clone()),
@@ -277,9 +275,6 @@ impl PeerLink {
             self.is_trusted.store(is_trusted, Ordering::Release);
             if let Some(limits) = terms.limits(&self.inner.limits) {
                 session.set_limits(limits);
-            }
-            if let Some(dialed) = terms.dialed {
-                let _ = self.dialed.set(dialed);
             }
             let _ = self.origin.set((terms.made_by, terms.side, agreed.peer().connection.token));
             *lock(&self.token) = Some(token);

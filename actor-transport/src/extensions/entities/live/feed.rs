@@ -32,15 +32,7 @@ use crate::{
         cluster::state::board,
         entities::{placement::owner_of, search::Whereabouts, table::Entities},
     },
-    node::{
-        Inner, Node,
-        calls::operation::Handler,
-        connect::terms::Side,
-        extension::Extension,
-        forwarder::is_of_former_login,
-        own_logins::{Stamp, login_ended},
-        runtimes::before,
-    },
+    node::{Inner, Node, calls::operation::Handler, connect::terms::Side, extension::Extension, runtimes::before},
     weak_table::WeakTable,
 };
 
@@ -58,8 +50,6 @@ impl Extension for Feeds {
 
 /// The channels between the subscribers of one entity and the task that watches it.
 pub(super) struct Feed {
-    /// A later logout ends the feed.
-    stamp: Stamp,
     /// `false` for the feed of one subscription whose reference has interceptors.
     is_shared: bool,
     wishes: Sender<Wishes>,
@@ -117,12 +107,8 @@ impl Visit {
         intercepted: Option<Header>,
     ) -> Result<Self, SystemError> {
         let route = Entities::of(inner).known(&entity)?;
-        let stamp = inner.own_logins.stamp();
-        // The feed may still watch as the former user, and its queries have that user's values.
-        route.await_succession(inner).await?;
-        let logout = latest_logout(inner, &route);
         let mut task = None;
-        let is_running = |feed: &Feed| feed.state.has_changed().is_ok() && feed.stamp >= logout;
+        let is_running = |feed: &Feed| feed.state.has_changed().is_ok();
         let is_shared = intercepted.is_none();
         let intercepted = intercepted.map(|header| InterceptedWatch { method, header });
         let make = || {
@@ -132,20 +118,21 @@ impl Visit {
             task = Some(Watching {
                 inner: inner.clone(),
                 route,
-                stamp,
                 intercepted,
                 wishes: Sender::clone(&wishes),
                 states,
                 shifted,
             });
-            Feed { stamp, is_shared, wishes, state, shifts }
+            Feed { is_shared, wishes, state, shifts }
         };
         let feed =
             if is_shared { Feeds::of(inner).0.get_usable_or_add(entity, is_running, make) } else { Arc::new(make()) };
         feed.wishes.send_if_modified(|wishes| wishes.methods.insert(method.hash()));
         let check = feed.ask_check();
         if let Some(task) = task {
-            inner.clone().run_until_closed(|_| async move { _ = before(pin!(task.states.closed()), task.run()).await });
+            inner
+                .clone()
+                .run_until_closed(|_| async move { _ = before(pin!(task.states.closed()), task.watch()).await });
         }
         Ok(Self { feed, check })
     }
@@ -177,7 +164,7 @@ impl Feed {
         let state = self.state.borrow().clone();
         let Some(Place::There(actor)) = &state.place else { return false };
         let side = inner.peers.attached(actor.node()).and_then(|link| link.side());
-        !self.is_shared || matches!(side, Some(Side::User(_))) || state.is_reader(method)
+        !self.is_shared || matches!(side, Some(Side::User)) || state.is_reader(method)
     }
 }
 
@@ -235,17 +222,10 @@ pub(super) fn is_transient(error: &SystemError) -> bool {
     error.may_have_moved() || matches!(error, Cancelled | Deadline { .. } | Overloaded { .. } | Storage { .. })
 }
 
-/// Returns when the program has last logged out at the node of an entity.
-fn latest_logout(inner: &Inner, route: &Whereabouts) -> Stamp {
-    let Some(server) = route.server_of_login(inner) else { return 0 };
-    inner.own_logins.read(|table| table.logout_of(server))
-}
-
 /// The task of a feed.
 struct Watching {
     inner: Arc<Inner>,
     route: Arc<Whereabouts>,
-    stamp: Stamp,
     intercepted: Option<InterceptedWatch>,
     wishes: Sender<Wishes>,
     states: Sender<FeedState>,
@@ -253,15 +233,6 @@ struct Watching {
 }
 
 impl Watching {
-    /// Watches the entity until the program logs out at its node.
-    async fn run(&self) {
-        let has_logged_out = || latest_logout(&self.inner, &self.route) > self.stamp;
-        if self.inner.own_logins.unless(&has_logged_out, Box::pin(self.watch())).await.is_none() {
-            let session = self.states.borrow().session + 1;
-            self.publish(FeedState { session, error: Some(login_ended()), ..FeedState::default() });
-        }
-    }
-
     /// Watches the entity, and again whenever a watch ends, until an attempt fails permanently.
     async fn watch(&self) {
         let wishes = self.wishes.clone();
@@ -269,11 +240,8 @@ impl Watching {
         let opening: Opening = Arc::new(move || begin_attempt(&wishes, heartbeat));
         let mut pauses = Pauses::OF_CALLS;
         loop {
-            let stamp = self.inner.own_logins.stamp();
             let error = match open(&self.inner, &self.route, opening.clone(), self.intercepted.as_ref()).await {
                 Ok((place, notices)) => self.read(place, notices).await.err(),
-                // The subscriptions go on as the next user.
-                Err(_) if is_of_former_login(&self.inner, &*self.route, stamp) => None,
                 Err(error) => Some(error),
             };
             let session = self.states.borrow().session + 1;

@@ -32,7 +32,6 @@ use crate::{
         connect::{balanced::Reached, known_addresses::Endpoint},
         extension::Extension,
         forwarder::{Destination, RENEWAL_TIME, RequestKind, may_wait},
-        own_logins::{Stamp, login_ended},
         runtimes::before,
     },
     waiting::wait_for,
@@ -78,9 +77,8 @@ impl Replicas {
     }
 
     /// Counts a new request until [`end_request`](Self::end_request), and chooses its first server.
-    pub(super) fn begin_request(self: &Arc<Self>, wanted: &Wanted<'_>, stamp: Stamp) -> Option<Destination> {
+    pub(super) fn begin_request(self: &Arc<Self>, wanted: &Wanted<'_>) -> Option<Destination> {
         let mut fleet = self.fleet();
-        fleet.latest_stamp = fleet.latest_stamp.max(stamp);
         fleet.begin_request(&self.role, wanted.kind);
         // The first request after a pause reviews the directory, and the choice has to know the result.
         let has_changed = fleet.update_servers(&self.role);
@@ -229,13 +227,12 @@ impl Replicas {
                 self.change(|fleet| fleet.directory.resolved(role, &address, endpoints));
             }
             Probe::Draw(endpoint) => {
-                let drawn = self.unless_logged_out(&endpoint, || self.draw(&endpoint)).await;
+                let drawn = self.draw(&endpoint).await;
                 self.log(&endpoint, self.change(|fleet| fleet.directory.drawn(role, &endpoint, drawn)));
             }
-            Probe::Ask { endpoint, drawn, mut former, pace } => {
+            Probe::Ask { endpoint, drawn, former, pace } => {
                 let drawn = drawn.as_ref();
-                let asking = || probes::ask(role, &endpoint, drawn, former.take(), self.demand(pace));
-                let answer = self.unless_logged_out(&endpoint, asking).await;
+                let answer = probes::ask(role, &endpoint, drawn, former, self.demand(pace)).await;
                 self.log(&endpoint, self.change(|fleet| fleet.directory.asked(&endpoint, drawn, answer)));
             }
         }
@@ -253,25 +250,6 @@ impl Replicas {
             }
         }
         Err(Miss { error: SystemError::Cancelled, is_planned: true })
-    }
-
-    /// Probes an endpoint, unless the program has logged out there since its latest request.
-    async fn unless_logged_out<T, F: Future<Output = Result<T, Miss>>>(
-        &self,
-        endpoint: &Endpoint,
-        mut probe: impl FnMut() -> F,
-    ) -> Result<T, Miss> {
-        let inner = &self.role.inner;
-        loop {
-            let stamp = self.fleet().latest_stamp;
-            let has_logged_out = || inner.has_logged_out(&endpoint.address, stamp);
-            if has_logged_out() {
-                return Err(Miss { error: login_ended(), is_planned: true });
-            }
-            if let Some(result) = inner.own_logins.unless(&has_logged_out, probe()).await {
-                return result;
-            }
-        }
     }
 
     fn log(&self, endpoint: &Endpoint, report: Option<Report>) {

@@ -19,10 +19,7 @@ use super::{
 use crate::{
     Address,
     extensions::services::role::Role,
-    node::{
-        forwarder::{Destination, RequestKind},
-        own_logins::Stamp,
-    },
+    node::forwarder::{Destination, RequestKind},
 };
 
 /// The upkeep ends this long after the last request.
@@ -41,8 +38,6 @@ pub(super) struct Fleet {
     pub(super) has_been_used: bool,
     /// The kind of the requests since the upkeep has last run. `Call` only if there were no others.
     recent: Option<RequestKind>,
-    /// The stamp of the newest request. After a logout, only a newer one has the servers dialed.
-    pub(super) latest_stamp: Stamp,
     gatherings: Vec<Gathering>,
     jobs: Vec<Job>,
     /// `true` once there was a message or a call with a stream.
@@ -83,7 +78,6 @@ impl Fleet {
             used_at: None,
             has_been_used: false,
             recent: None,
-            latest_stamp: 0,
             gatherings: Vec::new(),
             jobs: Vec::new(),
             sends_messages: false,

@@ -39,7 +39,7 @@ pub(super) struct Demand {
 /// Why a probe has found no server.
 pub(super) struct Miss {
     pub(super) error: SystemError,
-    /// `true` if a server there has shut down, or if the program has logged out.
+    /// `true` if a server there has shut down, or if the probe was cancelled.
     pub(super) is_planned: bool,
 }
 

@@ -17,7 +17,6 @@ use crate::{
             send::{Reply, Replying, Sending, failed},
         },
         forwarder::{Destination, RequestKind, count_result},
-        own_logins::{Stamp, login_ended},
         runtimes::before,
     },
     protocol::ReplyBody,
@@ -64,11 +63,8 @@ struct Attempts<'a> {
     kind: RequestKind,
     /// Streams can be sent only once.
     has_streams: bool,
-    stamp: Stamp,
     /// When the present attempt has begun. `None` if that was with the request itself, which saves reading the clock.
     sent_at: Option<Instant>,
-    /// The server of the previous attempt. The next one must have the same user.
-    former: Option<NodeId>,
     tried: Vec<NodeId>,
     /// Number of attempts that may have run.
     runs: u32,
@@ -92,10 +88,8 @@ impl<'a> Attempts<'a> {
             replicas,
             kind,
             has_streams: request.has_streams(),
-            stamp: request.login.stamp(&replicas.role.inner.own_logins),
             request,
             sent_at: None,
-            former: None,
             tried: Vec::new(),
             runs: 0,
             had_second_chance: false,
@@ -106,7 +100,7 @@ impl<'a> Attempts<'a> {
 
     async fn run(&mut self) -> Result<Reply, SystemError> {
         let Self { replicas, kind, .. } = *self;
-        let first = replicas.begin_request(&self.wanted(), self.stamp);
+        let first = replicas.begin_request(&self.wanted());
         let _counted = OnDrop(move || replicas.end_request(kind));
         let mut choice = match first {
             Some(choice) => choice,
@@ -116,7 +110,6 @@ impl<'a> Attempts<'a> {
         loop {
             let actor = choice.actor;
             let attempt = self.attempt(&choice).await;
-            self.former = Some(actor.node());
             // The wait for the next server must not keep the link to this one.
             drop(choice);
             match attempt {
@@ -147,10 +140,8 @@ impl<'a> Attempts<'a> {
         if self.was_overloaded {
             end = end.min(after(REFUSAL_DELAY_MAX));
         }
-        let has_login_ended = || self.has_login_ended();
         let finding = async {
-            let finding = before(inner.runtimes.sleep_until(end), self.find_server());
-            let found = inner.own_logins.unless(&has_login_ended, finding).await.ok_or_else(login_ended)?;
+            let found = before(inner.runtimes.sleep_until(end), self.find_server()).await;
             found.unwrap_or_else(|| Err(inner.unless_runtime_has_ended(self.replicas.cause())))
         };
         let found = inner.unless_closed(finding).await.unwrap_or(Err(SystemError::ShuttingDown));
@@ -184,10 +175,9 @@ impl<'a> Attempts<'a> {
     async fn attempt(&self, to: &Destination) -> Attempt {
         let server = to.actor.node();
         let mut in_flight = InFlight { attempts: self, server, verdict: None };
-        let attempt = match self.check_login(server) {
-            Err(error) => Attempt::Ended(Err(error)),
-            Ok(()) if self.kind == RequestKind::Message => Box::pin(self.hand_over(to)).await,
-            Ok(()) => Attempt::Ended(self.send_copy(to).await),
+        let attempt = match self.kind {
+            RequestKind::Message => Box::pin(self.hand_over(to)).await,
+            _ => Attempt::Ended(self.send_copy(to).await),
         };
         in_flight.verdict = Some(self.judge(&attempt));
         attempt
@@ -195,24 +185,6 @@ impl<'a> Attempts<'a> {
 
     fn send_copy(&self, to: &Destination) -> Sending {
         send_to_holder(&to.node, self.request.copy_for(to.actor), Waker::noop())
-    }
-
-    /// Fails if the request would run as another user than the one who has made it.
-    fn check_login(&self, server: NodeId) -> Result<(), SystemError> {
-        let logins = &self.replicas.role.inner.own_logins;
-        if let Some(former) = self.former
-            && former != server
-            && logins.has_any()
-            && self.stamp < logins.record(|table| table.move_requests(former, server))
-        {
-            return Err(login_ended());
-        }
-        if self.has_login_ended() { Err(login_ended()) } else { Ok(()) }
-    }
-
-    fn has_login_ended(&self) -> bool {
-        let role = &self.replicas.role;
-        self.stamp != role.inner.own_logins.stamp() && self.stamp < role.first_stamp()
     }
 
     /// Waits until a message has room. Takes it back if another server is better.
