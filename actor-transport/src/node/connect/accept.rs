@@ -226,7 +226,7 @@ fn refuse_duplicate(inner: &Inner, hello: &PeerHello, terms: &Terms, peer: &Peer
     let is_asking = hello.features & feature::LOGIN != 0;
     let may_share = |link: &Arc<PeerLink>| match &terms.user {
         _ if !link.is_attached() => false,
-        Some(user) => link.user() == Some(&user.name),
+        Some(user) => link.user() == Some(&*user.name),
         None => !terms.has_login() && link.side() != Some(Side::Acceptor { has_login: true }),
     };
     let links = links_of_dialer(inner, hello, peer);
