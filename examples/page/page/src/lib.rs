@@ -15,11 +15,10 @@ impl Screen for Lines {
     }
 }
 
-/// The connection to the room.
+/// The connection of one user to the room.
 #[wasm_bindgen]
 pub struct Chat {
     node: Node,
-    address: String,
     room: ActorRef<dyn Room>,
     screen: ActorRef<dyn Screen>,
 }
@@ -32,11 +31,12 @@ impl Chat {
         let node = Node::builder().start().await?;
         let room = node.service(&address, "room")?;
         let screen = node.spawn(Lines).into();
-        Ok(Self { node, address, room, screen })
+        Ok(Self { node, room, screen })
     }
 
-    /// Joins the room, and again whenever the server was restarted or the page has slept. Returns when the user has to log in.
-    pub async fn stay(&self) -> Result<(), JsError> {
+    /// Joins the room, and again whenever the server was restarted or the page has slept. Returns when the user has to log in,
+    /// or the node has ended.
+    pub async fn stay(&self) {
         while self.node.is_running() {
             element("status").set_text_content(Some("connecting"));
             let lost = self.room.terminated();
@@ -47,19 +47,19 @@ impl Chat {
                 }
                 Err(CallError::System(SystemError::Unauthorized { .. })) => {
                     element("status").set_text_content(Some("logged out"));
-                    return Ok(());
+                    return;
                 }
                 Err(_) => {}
             }
             // tokio's timers do not work in a page.
             TimeoutFuture::new(100).await;
         }
-        Err(JsError::new("the node has ended"))
+        element("status").set_text_content(Some("disconnected"));
     }
 
-    /// Ends the connection of the former user. The next call logs in with the cookie that the browser has now.
-    pub async fn log_out(&self) {
-        self.node.log_out(&self.address).await;
+    /// Ends the node, with its calls and callbacks. The next user needs a new `Chat`.
+    pub async fn shut_down(&self) {
+        self.node.shutdown().await;
     }
 
     /// Says something in the room.

@@ -88,7 +88,8 @@ impl Browser {
 
     /// Waits until an expression is true.
     pub(crate) async fn until(&mut self, condition: &str) {
-        self.evaluate(&format!("new Promise((done) => setInterval(() => ({condition}) && done(), 20))")).await;
+        let check = format!("() => ({condition}) && done(clearInterval(timer))");
+        self.evaluate(&format!("new Promise((done) => {{ const timer = setInterval({check}, 20) }})")).await;
     }
 
     async fn ask(&mut self, method: &str, parameters: Value) -> Value {

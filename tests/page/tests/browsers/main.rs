@@ -266,3 +266,50 @@ async fn the_example_works_in_both_browsers_through_logouts_and_a_restart_of_its
         assert_eq!(browser.evaluate("lines.textContent.match(/^\\w+: /gm).length").await, "8");
     }
 }
+
+/// Counts the page's open sockets and pending timers. `usage()` adds the sizes of the module's memory and of its table of objects.
+const COUNTERS: &str = r"import('/page.js').then((page) => page.default()).then((module) => {
+    const sockets = [], timers = new Set(), set = setTimeout, clear = clearTimeout;
+    self.WebSocket = class extends WebSocket {
+        constructor(...all) { super(...all); sockets.push(this) }
+    };
+    self.setTimeout = (run, ms) => {
+        const timer = set(() => (timers.delete(timer), run()), ms);
+        timers.add(timer);
+        return timer;
+    };
+    self.clearTimeout = (timer) => (timers.delete(timer), clear(timer));
+    self.sockets = () => sockets.filter((socket) => socket.readyState != WebSocket.CLOSED).length;
+    self.timers = () => timers.size;
+    const tables = Object.values(module).filter((item) => item instanceof WebAssembly.Table);
+    self.usage = () => [module.memory.buffer.byteLength, ...tables.map((table) => table.length)];
+})";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hundred_changes_of_the_user_leave_no_socket_timer_or_growing_memory_in_the_example() {
+    const WARM_UP: usize = 10;
+    let (_server, address) = run_example("127.0.0.1:0").await;
+    for kind in KINDS {
+        let browser = &mut Browser::start(kind).await;
+        browser.open(&format!("http://{address}/")).await;
+        browser.until("document.getElementById('status')?.textContent == 'logged out'").await;
+        browser.evaluate(COUNTERS).await;
+        let mut usage = String::new();
+        for change in 0..WARM_UP + 100 {
+            if change == WARM_UP {
+                usage = browser.evaluate("usage()").await;
+            }
+            let log_in = format!("(document.forms.login[0].value = 'user{change}', document.forms.login[1].click())");
+            browser.evaluate(&log_in).await;
+            browser.until("document.getElementById('status').textContent == 'connected'").await;
+            browser.evaluate("(document.forms.talk[0].value = 'hello', document.forms.talk[1].click())").await;
+            browser.until(&format!("lines.textContent.endsWith('user{change}: hello\\n')")).await;
+            assert_ne!(browser.evaluate("sockets()").await, "0", "{kind:?}");
+            browser.evaluate("document.forms.talk.logout.click()").await;
+            browser.until("document.getElementById('status').textContent == 'logged out'").await;
+        }
+        // The last node is still running. All its timers share one of the browser.
+        browser.until("sockets() == 0 && timers() <= 1").await;
+        assert_eq!(browser.evaluate("usage()").await, usage, "{kind:?}");
+    }
+}
