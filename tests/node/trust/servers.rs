@@ -203,3 +203,12 @@ async fn an_untrusted_server_cannot_have_the_client_call_a_trusted_node_for_it()
     desk.keep(backends_desk).await.unwrap();
     assert_eq!(desk.take().await.unwrap().unwrap().bump().await, Ok(1));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_server_without_a_listener_dials_its_client_which_keeps_its_references() {
+    let server = Office::start(Node::builder()).await;
+    let client = Office::start(super::listening()).await;
+    let session = client.visit_over(&server, |accept| accept).await.open().await.unwrap();
+    assert_eq!(server.visit(&client).await.bump().await, Ok(1));
+    assert_eq!(session.bump().await, Ok(1));
+}

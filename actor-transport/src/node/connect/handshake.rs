@@ -176,7 +176,8 @@ pub(super) async fn shake_hands(
 fn may_have_as_guest(inner: &Inner, expected: Option<NodeId>) -> bool {
     let is_trusted = matches!(inner.connector.trust, TrustRule::AllPeers)
         || expected.is_some_and(|node| inner.peers.is_trusted(node));
-    inner.connector.guest_addresses > 0 || (!inner.addresses.is_empty() && !is_trusted)
+    let is_server = !inner.addresses.is_empty() || inner.connector.given_guests.get().is_some();
+    inner.connector.guest_addresses > 0 || (is_server && !is_trusted)
 }
 
 /// Returns the failure of a connection that the peer has ended before its answer.
