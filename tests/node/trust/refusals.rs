@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use distributed_actor::{ActorId, ActorRef, Node, Outcome, SystemError, snapshot::SnapshotRequest};
+use distributed_actor::{ActorId, ActorRef, Node, Outcome, SystemError, distributed_actor, snapshot::SnapshotRequest};
 use tokio::time::sleep;
 
 use super::{
@@ -105,4 +105,34 @@ fn a_node_whose_links_are_refused_warns_once() {
             assert_eq!(observer.warnings().iter().filter(|line| line.contains(&cure)).count(), lines);
         }
     });
+}
+
+struct OldShelf;
+
+#[distributed_actor(name = "trust::Shelf")]
+impl OldShelf {
+    #[distributed]
+    fn put(&self, entry: (ActorRef<Desk>, u32)) -> (ActorRef<Desk>, u32) {
+        entry
+    }
+}
+
+struct NewShelf;
+
+#[distributed_actor(name = "trust::Shelf")]
+impl NewShelf {
+    #[distributed]
+    fn put(&self, entry: (ActorRef<Desk>, u32), more: Option<u32>) -> (ActorRef<Desk>, u32) {
+        (entry.0, entry.1 + more.unwrap_or(1))
+    }
+}
+
+/// To compare two versions, each node gives its types made-up references, which no guest could pass.
+#[tokio::test(start_paused = true)]
+async fn the_structure_of_a_method_does_not_depend_on_trust() {
+    let server = Office::start(listening()).await;
+    let client = Office::start(Node::builder()).await;
+    server.node.register("shelf", &server.node.spawn(NewShelf)).unwrap();
+    let shelf: ActorRef<OldShelf> = client.node.service(server.node.address(), "shelf").unwrap();
+    assert_eq!(shelf.put((client.desk.clone(), 7)).await, Ok((client.desk.clone(), 8)));
 }

@@ -250,7 +250,8 @@ impl Tracer {
             }
             let before = self.learned;
             let mut result = Ok(());
-            let mut attempt = |slot: &mut dyn Slot| result = slot.fill(self).map(|()| self.sample(slot));
+            // As a trial, because the structure must not depend on which references the context's peer may pass.
+            let mut attempt = |slot: &mut dyn Slot| result = Trial::run(|| slot.fill(self)).map(|()| self.sample(slot));
             if catch_panic(|| (ty.with_slot)(&mut attempt)).is_err() {
                 return false;
             }
