@@ -19,6 +19,9 @@ impl OnceId {
     /// The key of the metadata that names the owner of an idempotency key, in a call without a `user`.
     #[doc(hidden)]
     pub const OWNER: &str = "idempotency-owner";
+    /// The owner of the idempotency keys of all guests without a user.
+    #[doc(hidden)]
+    pub const GUESTS: &str = "guests without a user";
 
     /// Returns the id of a call with a key of its caller's choice. `fingerprint` stands for its method and arguments.
     ///

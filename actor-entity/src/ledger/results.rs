@@ -146,6 +146,11 @@ impl User {
         Self(if name.is_empty() { 0 } else { stable_hash(&[name.as_bytes()]) })
     }
 
+    fn is_stored_as(self, stored: Self) -> bool {
+        // Rows of 0.1.4 have another name for the guests without a user.
+        stored == self || (self == Self::named(OnceId::GUESTS) && stored == Self::named("guests"))
+    }
+
     fn is_program(&self) -> bool {
         self.0 == 0
     }
@@ -188,7 +193,7 @@ impl KeptResults {
         if !call.has_key() || user.is_program() {
             return false;
         }
-        let is_other = |other: User| other != user && other != User::UNKNOWN && !other.is_program();
+        let is_other = |other: User| !user.is_stored_as(other) && other != User::UNKNOWN && !other.is_program();
         self.of_caller(call.caller).any(|(_, kept)| is_other(kept.user) && kept.ends_at() > now())
     }
 

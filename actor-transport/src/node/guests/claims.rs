@@ -15,9 +15,6 @@ use actor_wire::{
 
 use crate::node::PeerLink;
 
-/// The name under which entities count the idempotency keys of all guests without a user.
-const NO_USER: &str = "guests without a user";
-
 /// `true` once the log says that the peer of a link has claimed a user.
 #[derive(Default)]
 struct HasClaimed(AtomicBool);
@@ -56,7 +53,7 @@ impl PeerLink {
         chain.retain(|entry| !forms::needs_trust(entry));
         match user {
             Some(user) => chain.push(forms::metadata_link(USER, user)),
-            None if rare.once.is_some() => chain.push(forms::metadata_link(OnceId::OWNER, NO_USER)),
+            None if rare.once.is_some() => chain.push(forms::metadata_link(OnceId::OWNER, OnceId::GUESTS)),
             None => {}
         }
     }
@@ -117,7 +114,7 @@ impl PeerLink {
         if self.is_stranger_among_users()
             && let Some(caller) = call.parent.take_if(|caller| caller.user().is_none())
         {
-            call.parent = Some(caller.and_metadata(OnceId::OWNER, NO_USER)?);
+            call.parent = Some(caller.and_metadata(OnceId::OWNER, OnceId::GUESTS)?);
         }
         Ok(())
     }
