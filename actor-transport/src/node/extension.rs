@@ -87,8 +87,8 @@ pub(crate) trait Extension: Any + Send + Sync {
         None
     }
 
-    /// Checks that a peer without trust may call this method of an entity.
-    fn check_guest_call(&self, inner: &Inner, entity: &AnyLocal<Node>, method: &MethodInfo) -> Result<(), SystemError> {
+    /// Checks that a peer without trust may call this method of this actor.
+    fn check_guest_call(&self, inner: &Inner, actor: &AnyLocal<Node>, method: &MethodInfo) -> Result<(), SystemError> {
         Ok(())
     }
 

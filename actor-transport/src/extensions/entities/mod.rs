@@ -85,8 +85,11 @@ impl Extension for Entities {
         hear_of_entity(link, id, addresses)
     }
 
-    fn check_guest_call(&self, inner: &Inner, entity: &AnyLocal<Node>, method: &MethodInfo) -> Result<(), SystemError> {
-        if self.is_listed(entity, method) { Ok(()) } else { Err(unlisted(method.name(), inner.id)) }
+    fn check_guest_call(&self, inner: &Inner, actor: &AnyLocal<Node>, method: &MethodInfo) -> Result<(), SystemError> {
+        if actor.actor_id().is_entity() && !self.is_listed(actor, method) {
+            return Err(unlisted(method.name(), inner.id));
+        }
+        Ok(())
     }
 
     fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {

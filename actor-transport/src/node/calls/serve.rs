@@ -262,7 +262,6 @@ fn prepare(
     call.admitted_as = Some(info);
     if !link.is_trusted()
         && let CallTarget::Actor(actor) = &target
-        && actor.actor_id().is_entity()
     {
         link.inner.extensions.iter().try_for_each(|extension| extension.check_guest_call(&link.inner, actor, info))?;
     }
