@@ -118,8 +118,8 @@ impl Catalog {
 
     /// Returns the name of an exposed entity that has no list of methods, if there is one.
     pub(crate) fn entity_without_list(&self) -> Option<String> {
-        let names = self.settings.exposed.iter().chain(self.settings.references.keys());
-        names.cloned().find(|name| self.find(name).is_some_and(|actor| self.lacks_list(name, &actor)))
+        let mut names = self.settings.exposed.iter().chain(self.settings.references.keys());
+        names.find(|name| self.find(name).is_some_and(|actor| self.lacks_list(name, &actor))).cloned()
     }
 
     /// Returns the exposed actor with this name.
