@@ -26,8 +26,8 @@ impl Board {
     }
 
     #[distributed]
-    async fn reaches(&self, board: ActorRef<Board>, vault: ActorRef<Vault>) -> (bool, bool) {
-        (board.bump().await.is_ok(), vault.gold().await.is_ok())
+    async fn reaches(&self, board: ActorRef<Board>, vault: Option<ActorRef<Vault>>) -> bool {
+        board.bump().await.is_ok() && vault.is_none()
     }
 }
 
@@ -55,7 +55,9 @@ async fn a_guest_calls_and_watches_only_open_entities_and_operates_none() {
     assert_eq!(counts.next().await.unwrap().unwrap(), (0, 0));
     server.entity::<Board>("a").bump().await.unwrap();
     assert_eq!(counts.next().await.unwrap().unwrap(), (1, 0));
-    assert_eq!(board.reaches(guest.entity("b"), vault.clone()).await, Ok((true, false)));
+    assert_eq!(board.reaches(guest.entity("b"), None).await, Ok(true));
+    let passed = board.reaches(guest.entity("b"), Some(vault.clone())).await;
+    assert!(matches!(passed, Err(CallError::System(SystemError::BadArguments { .. }))), "{passed:?}");
 
     let is_refused = |error: SystemError| matches!(error, SystemError::Unauthorized { .. });
     assert!(is_refused(vault.gold().await.unwrap_err().into()));

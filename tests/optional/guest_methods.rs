@@ -101,12 +101,10 @@ fn check_refused<T: std::fmt::Debug>(result: Result<T, impl Into<SystemError>>) 
 async fn a_guest_reaches_an_unlisted_method_in_no_way() {
     let network = Network::seeded(1);
     let server = network.node_with(|node| node.guests().entities::<Account>(open().guest_methods(LISTED))).await;
-    server.register("bank", &server.entity::<Account>("bank")).unwrap();
     let guest = network.node().await;
     let anna = guest.entity::<Account>("anna");
     let lent = anna.neighbour().await.unwrap();
-    let by_name: ActorRef<Account> = guest.service(server.address(), "bank").unwrap();
-    for account in [&anna, &lent, &by_name] {
+    for account in [&anna, &lent] {
         assert_eq!(account.balance().await, Ok(0));
         check_refused(account.deposit(1).await);
         account.deposit(1).send().unwrap();

@@ -1,6 +1,6 @@
 //! The references that guests pass to supervisors, and those that they get from entities.
 
-use std::time::Duration;
+use std::{fmt::Debug, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
@@ -82,6 +82,12 @@ async fn enter(network: &Network, server: &Node) -> (Node, ActorRef<Shop>) {
     (guest, shop)
 }
 
+#[track_caller]
+fn assert_lacks_trust<T: Debug, E: Debug>(result: Result<T, E>) {
+    let error = format!("{:?}", result.unwrap_err());
+    assert!(error.contains("a guest may pass only") && error.contains("`NodeBuilder::trust`"), "{error}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_dynamic_supervisor_gives_its_child_only_references_that_the_guest_may_pass() {
     let network = Network::seeded(1);
@@ -98,14 +104,14 @@ async fn a_dynamic_supervisor_gives_its_child_only_references_that_the_guest_may
     let (ben, _) = enter(&network, &server).await;
     let cart = annas_shop.visit().await.unwrap().1.unwrap();
 
-    for (guest, passed, expected) in [
-        (&ben, ben.resolve(cart.id()).unwrap(), None),
-        (&anna, cart.clone(), Some(1)),
-        (&ben, ben.spawn(Cart(10)), Some(11)),
-    ] {
+    let start = async |guest: &Node, passed: ActorRef<Cart>| {
         let helpers: ActorRef<Supervisor<Node>> = guest.lookup(server.address(), "helpers").await.unwrap();
-        Supervisor::start_at::<Cart, ActorRef<Cart>>(&helpers, &passed).await.unwrap();
-        assert_eq!(received.recv().await.unwrap().add().await.ok(), expected);
+        Supervisor::start_at::<Cart, ActorRef<Cart>>(&helpers, &passed).await
+    };
+    assert_lacks_trust(start(&ben, ben.resolve(cart.id()).unwrap()).await);
+    for (guest, passed, expected) in [(&anna, cart.clone(), 1), (&ben, ben.spawn(Cart(10)), 11)] {
+        start(guest, passed).await.unwrap();
+        assert_eq!(received.recv().await.unwrap().add().await, Ok(expected));
     }
 }
 
@@ -118,8 +124,8 @@ async fn a_guest_passes_back_an_entity_for_as_long_as_it_holds_it_and_never_call
     let (_, _, account) = shop.visit().await.unwrap();
     assert_eq!(shop.pay(account.clone()).await, Ok(Some(1)));
     assert!(matches!(account.deposit().await, Err(CallError::System(SystemError::Unauthorized { .. }))));
-    assert_eq!(shop.pay(anna.entity("ben")).await, Ok(None));
-    assert_eq!(bens_shop.pay(ben.entity("anna")).await, Ok(None));
+    assert_lacks_trust(shop.pay(anna.entity("ben")).await);
+    assert_lacks_trust(bens_shop.pay(ben.entity("anna")).await);
 
     sleep(Duration::from_secs(600)).await;
     network.reset(&anna, &server);
@@ -128,12 +134,12 @@ async fn a_guest_passes_back_an_entity_for_as_long_as_it_holds_it_and_never_call
 
     drop(account);
     sleep(Duration::from_secs(200)).await;
-    assert_eq!(shop.pay(anna.entity("anna")).await, Ok(None));
+    assert_lacks_trust(shop.pay(anna.entity("anna")).await);
 
     let (_, _, account) = shop.visit().await.unwrap();
     assert!(server.dismiss(anna.id()));
     sleep(Duration::from_secs(1)).await;
-    assert_eq!(shop.pay(account).await, Ok(None));
+    assert_lacks_trust(shop.pay(account).await);
 }
 
 #[tokio::test(start_paused = true)]

@@ -203,12 +203,13 @@ impl Way {
             // A node accepts no connection through a relay that it does not trust.
             return right == Right::Call && !(is_relayed && owner == Owner::Server);
         }
-        // A node reaches its guest only by the references that it has passed, and tells it no user.
+        // A node reaches its guest only by the references that it has passed.
         let is_asked_of_guest = owner == Owner::Client && self.is_only_for_guests;
         match right {
             Right::Spawn | Right::CallById | Right::Hold | Right::Snapshot | Right::Inspect => !is_asked_of_guest,
             Right::Relay => !is_asked_of_guest && !is_relayed,
-            Right::ClaimUser => !is_asked_of_guest && !(owner == Owner::Server && self.has_user),
+            // A login replaces the client's claim, and a guest with a login is told no other user.
+            Right::ClaimUser => !(self.has_user && (owner == Owner::Server || is_asked_of_guest)),
             _ => true,
         }
     }

@@ -93,7 +93,7 @@ impl Scene {
 
     async fn with_features(builder: NodeBuilder, features: u64) -> Self {
         let memory = MemoryTransport::new();
-        let node = builder.transport(memory.clone()).listen("mem://node").start().await.unwrap();
+        let node = builder.trust(|_| true).transport(memory.clone()).listen("mem://node").start().await.unwrap();
         let archive = node.spawn(Archive::default());
         let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
         let features = features | feature::REQUIRED;

@@ -170,8 +170,12 @@ pub(super) async fn pass_a_reference(limits: Limits) -> String {
 }
 
 pub(super) async fn call_through_a_relay(limits: Limits) -> String {
-    let (extra, (server, client)) = far_extra(limits).await;
-    let other = node(Limits::default()).await;
+    let trusting = || Node::builder().trust(|_| true);
+    let server = trusting().listen("mem://?").limits(limits).start().await.unwrap();
+    server.register("extra", &server.spawn(Extra(None))).unwrap();
+    let client = trusting().start().await.unwrap();
+    let other = trusting().start().await.unwrap();
+    let extra: ActorRef<Extra> = client.lookup(server.address(), "extra").await.unwrap();
     extra.swap(Some(client.spawn(Worker::default()))).await.unwrap();
     let extra: ActorRef<Extra> = other.lookup(server.address(), "extra").await.unwrap();
     error(extra.swap(None).await.unwrap().unwrap().seen().await)

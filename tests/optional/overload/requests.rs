@@ -328,7 +328,7 @@ async fn the_mark_of_a_follow_up_stands_before_its_credential() {
     // The chain goes on with its one link.
     let front = [&[0x80, 0], &credential[..], &[1]].concat();
     let memory = MemoryTransport::new();
-    let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
+    let node = Node::builder().trust(|_| true).transport(memory.clone()).listen("mem://node").start().await.unwrap();
     let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
     peer.dial(HelloConfig::new(NodeId::from_bits(7), Limits::default())).await.unwrap();
     let backend = ActorRef::remote(&node, ActorId::new(NodeId::from_bits(7), 1));

@@ -158,7 +158,7 @@ async fn a_call_that_crashes_its_servers_spares_the_fourth() {
 
 #[tokio::test(start_paused = true)]
 async fn a_replica_that_calls_its_fleet_reaches_the_others() {
-    let fleet = Fleet::of(3).await;
+    let fleet = Fleet::trusting(3).await;
     let clerk = fleet.listed().await;
     clerk.pass(clerk.clone(), 30).await.unwrap();
     assert_eq!(fleet.take_runs(), 30);

@@ -140,7 +140,7 @@ async fn a_server_a_second_reference_and_a_copy_all_use_the_whole_fleet() {
     let fleet = Fleet::of(4).await;
     fleet.server(3).unregister("clerk");
     let client = fleet.seeded_client().await;
-    let receiver = fleet.switch.builder().listen("switch://receiver").start().await.unwrap();
+    let receiver = fleet.switch.builder().trust(|_| true).listen("switch://receiver").start().await.unwrap();
     receiver.register("receiver", &receiver.spawn(Clerk::default())).unwrap();
     let receiver: ActorRef<Clerk> = client.service(receiver.address(), "receiver").unwrap();
     fleet.switch.wiring().pods = ADDRESSES.into();

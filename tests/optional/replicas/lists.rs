@@ -106,7 +106,7 @@ async fn a_bad_list_is_refused_and_changes_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn a_reference_in_a_message_has_the_list_of_that_moment() {
-    let fleet = Fleet::of(4).await;
+    let fleet = Fleet::trusting(4).await;
     let client = fleet.switch.client().await;
     let receiver: ActorRef<Clerk> = client.service(ADDRESSES[3], "clerk").unwrap();
     let servers = Servers::new(ADDRESSES[0]).unwrap();

@@ -131,6 +131,16 @@ impl Fleet {
         fleet
     }
 
+    /// Starts servers to which their clients may pass the references of replicas.
+    async fn trusting(count: usize) -> Self {
+        let fleet = Self::of(0).await;
+        fleet.switch.wiring().host = ADDRESSES[..count].into();
+        for (place, address) in ADDRESSES.into_iter().enumerate().take(count) {
+            fleet.start_with(place, fleet.switch.builder().trust(|_| true).listen(address)).await;
+        }
+        Self { count, ..fleet }
+    }
+
     /// Starts servers that take any number of calls at once.
     async fn cloned(count: usize) -> Self {
         let fleet = Self::of(count).await;

@@ -14,7 +14,7 @@ use crate::{
 #[tokio::test(start_paused = true)]
 async fn a_copy_spreads_its_calls_and_differs_from_a_service() {
     let fleet = Fleet::of(3).await;
-    fleet.start(3).await;
+    fleet.start_with(3, fleet.switch.builder().trust(|_| true).listen(ADDRESSES[3])).await;
     let client = fleet.switch.client().await;
     let replicas: ActorRef<Clerk> = client.replicas(HOST, "clerk").unwrap();
     let service: ActorRef<Clerk> = client.service(HOST, "clerk").unwrap();

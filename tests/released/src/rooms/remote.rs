@@ -52,7 +52,7 @@ pub async fn visit(address: &str) {
 pub async fn gateway(address: &str) -> (Node, SocketAddr) {
     let node = Node::builder().start().await.unwrap();
     node.connect(address).await.unwrap();
-    let methods = ["say", "act", "delivered", "named", "count", "follow", "speakers", "content"];
+    let methods = ["say", "act", "count", "follow", "speakers", "content"];
     let gateway = Gateway::new(&node).expose_entities::<Room>("rooms").expose_methods("rooms", methods);
     let gateway = gateway.admit(async |request: &mut Admission| {
         let user = request.token().ok_or(Denied::Unauthenticated)?.to_owned();

@@ -67,8 +67,9 @@ impl Wallet {
     }
 }
 
+/// Returns a client that trusts its server, so that callbacks have their user.
 async fn client() -> Node {
-    Node::builder().call_timeout(PATIENCE).start().await.unwrap()
+    crate::trusting().call_timeout(PATIENCE).start().await.unwrap()
 }
 
 /// Returns the server, and the addresses of its lines and of its pages, with a space between them.
