@@ -110,7 +110,7 @@ async fn a_dynamic_supervisor_gives_its_child_only_references_that_the_guest_may
     };
     assert_lacks_trust(start(&ben, ben.resolve(cart.id()).unwrap()).await);
     for (guest, passed, expected) in [(&anna, cart.clone(), 1), (&ben, ben.spawn(Cart(10)), 11)] {
-        start(guest, passed).await.unwrap();
+        start(guest, passed.clone()).await.unwrap();
         assert_eq!(received.recv().await.unwrap().add().await, Ok(expected));
     }
 }
