@@ -314,6 +314,22 @@ async fn a_node_keeps_its_user_through_restarts_behind_a_balancer() {
     }
 }
 
+/// Each server looks like the successor of the other one.
+#[tokio::test(start_paused = true)]
+async fn an_entity_is_reached_after_a_failover_and_a_failback() {
+    let site = Site::start().await;
+    site.state().active = Some(0);
+    let client = site.client().await;
+    client.connect(format!("site://{BALANCER}:80/")).await.unwrap();
+    let account: ActorRef<Account> = client.entity("kept");
+    for (round, active) in [0, 1, 0, 1].into_iter().enumerate() {
+        site.state().active = Some(active);
+        site.cut(1 - active);
+        sleep(1000 * MS).await;
+        assert_eq!(account.reader().await, Ok("anna".into()), "round {round}");
+    }
+}
+
 /// Returns a service and replicas at both servers.
 fn at_both_servers(client: &Node) -> [ActorRef<Desk>; 2] {
     [client.service(URLS, "desk").unwrap(), client.replicas(URLS, "desk").unwrap()]

@@ -143,6 +143,8 @@ pub(super) struct SiteState {
     pub(super) cookie: Option<&'static str>,
     pub(super) is_offline: [bool; 2],
     pub(super) dials: usize,
+    /// The server to which the balancer leads, in place of both in turn.
+    pub(super) active: Option<usize>,
     nodes: u64,
     servers: Vec<Node>,
     lines: Vec<(usize, JoinHandle<()>)>,
@@ -245,7 +247,7 @@ impl Site {
     fn open(&self, place: usize, user: &str) -> io::Result<DuplexStream> {
         let mut state = self.state();
         state.dials += 1;
-        let place = if place == BALANCER { state.dials % 2 } else { place };
+        let place = if place == BALANCER { state.active.unwrap_or(state.dials % 2) } else { place };
         if state.is_offline[place] {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }

@@ -276,8 +276,13 @@ impl Peers {
 
     /// Records that a node was restarted and has a new id.
     pub(crate) fn replaced(&self, old: NodeId, new: NodeId) {
-        if let Some(peer) = lock(&self.table).peers.get_mut(&old) {
+        let peers = &mut lock(&self.table).peers;
+        if let Some(peer) = peers.get_mut(&old) {
             peer.replaced_by = Some(new);
+        }
+        // That node has just answered. After a failback, the two would otherwise lead to each other for good.
+        if let Some(peer) = peers.get_mut(&new) {
+            peer.replaced_by = None;
         }
     }
 
