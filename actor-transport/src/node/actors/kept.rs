@@ -171,6 +171,11 @@ impl KeptActors {
         table.numbered.contains_key(&instance) || table.actors.get(&instance).is_some_and(|kept| !kept.names.is_empty())
     }
 
+    /// Returns the actor with this instance number, if it has a name.
+    pub(crate) fn registered(&self, instance: u64) -> Option<AnyLocal<Node>> {
+        lock(&self.table).actors.get(&instance).filter(|kept| !kept.names.is_empty()).map(|kept| kept.actor.clone())
+    }
+
     /// Returns `true` if this instance number stands for a name, and not for one actor.
     pub(crate) fn is_name_number(&self, instance: u64) -> bool {
         lock(&self.table).numbered.contains_key(&instance)

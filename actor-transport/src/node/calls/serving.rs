@@ -272,14 +272,14 @@ impl PeerRequests {
 
     /// Returns the actor with this number, if it is open to the peer.
     pub(super) fn actor(&mut self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {
-        if let Some(actor) = self.actors.get(&instance).and_then(WeakAnyLocal::upgrade) {
-            return Ok(actor);
-        }
-        self.actors.remove(&instance);
         if !self.link.is_trusted() {
             // Not remembered, because the peer may lose its right to the actor.
             return self.link.given_actor(instance);
         }
+        if let Some(actor) = self.actors.get(&instance).and_then(WeakAnyLocal::upgrade) {
+            return Ok(actor);
+        }
+        self.actors.remove(&instance);
         let actor = self.inner.local(&ActorId::new(self.inner.id, instance)).map_err(|error| match &error {
             // A hook that allows one method has not allowed the peer to know why any actor failed.
             SystemError::UnknownActor { actor } if !self.inner.checks_calls() => {

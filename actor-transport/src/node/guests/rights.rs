@@ -38,20 +38,28 @@ impl PeerLink {
         if self.is_trusted() {
             return true;
         }
-        let has_left = self.guest.as_ref().is_some_and(|guest| guest.has_left());
-        !has_left && (self.inner.has_given(self.key(), instance) || self.state::<Passes>().0.get(&instance).is_some())
+        !self.has_left()
+            && (self.inner.has_given(self.key(), instance) || self.state::<Passes>().0.get(&instance).is_some())
+    }
+
+    fn has_left(&self) -> bool {
+        self.guest.as_ref().is_some_and(|guest| guest.has_left())
     }
 
     /// Returns an actor of this node that the peer [may reach](Self::may_reach). Any other one counts as unknown.
     pub(crate) fn given_actor(&self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {
-        if let Some(actor) = self.inner.actors.open_to_peers(instance)
-            && self.may_reach(instance)
-        {
-            return Ok(actor);
-        }
+        // Most calls are for registered actors, so one look-up finds both the actor and the right to it.
+        let registered =
+            self.inner.kept.registered(instance).filter(|actor| !actor.is_local_only() && !self.has_left());
+        let given = || self.inner.actors.open_to_peers(instance).filter(|_| self.may_reach(instance));
+        registered.or_else(given).ok_or_else(|| self.not_given(instance))
+    }
+
+    #[cold]
+    fn not_given(&self, instance: u64) -> SystemError {
         let cure = self.inner.cure_of_trust();
         let cause = format!("it has ended, or its node has not given it to the caller; to use any reference, {cure}");
-        Err(SystemError::ended_because(&ActorId::new(self.inner.id, instance), &cause))
+        SystemError::ended_because(&ActorId::new(self.inner.id, instance), &cause)
     }
 
     /// Lets the peer call an actor without a reference, until the result is dropped. Returns `None` if it needs no pass.
