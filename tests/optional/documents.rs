@@ -10,6 +10,7 @@ pages! {
     coming_from: "../../docs/coming-from.md";
     deployment: "../../docs/deployment.md";
     entities: "../../docs/entities.md";
+    from_tonic: "../../docs/from-tonic.md";
     gateway: "../../docs/gateway.md";
     grpc: "../../docs/grpc.md";
     interceptors: "../../docs/interceptors.md";
