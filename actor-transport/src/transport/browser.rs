@@ -7,10 +7,14 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use actor_wire::{SystemError, input::without_secrets, runtime::after_panic};
+use actor_wire::{
+    SystemError,
+    input::without_secrets,
+    runtime::{after_panic, spawn},
+};
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
-use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use wasm_bindgen::prelude::*;
 use web_sys::{
     BinaryType, MessageEvent, WebSocket,
@@ -97,19 +101,34 @@ impl SocketReceiver {
         })?;
         socket.set_binary_type(BinaryType::Arraybuffer);
         let (sender, events) = unbounded_channel();
-        let handler = |event: fn(MessageEvent) -> Event| {
-            let sender = sender.clone();
-            Closure::<dyn Fn(MessageEvent)>::new(move |value| drop(sender.send(event(value)))).into_js_value()
-        };
-        socket.set_onopen(Some(handler(|_| Event::Opened).unchecked_ref()));
-        socket.set_onclose(Some(handler(|_| Event::Closed).unchecked_ref()));
-        socket.set_onmessage(Some(
-            handler(|message| Event::Data(Uint8Array::new(&message.data()).to_vec())).unchecked_ref(),
-        ));
+        report_events(socket.clone(), sender);
         let copy = socket.clone();
         let _after_panic = after_panic(Box::new(move || drop(copy.close())));
         Ok(Self { socket: Arc::new(Socket { socket, _after_panic }), events })
     }
+}
+
+/// Sends the socket's events to the channel, until that is closed.
+fn report_events(socket: WebSocket, sender: UnboundedSender<Event>) {
+    let handler = |event: fn(MessageEvent) -> Event| {
+        let sender = sender.clone();
+        Closure::<dyn Fn(MessageEvent)>::new(move |value| drop(sender.send(event(value))))
+    };
+    let opened = handler(|_| Event::Opened);
+    let closed = handler(|_| Event::Closed);
+    let received = handler(|message| Event::Data(Uint8Array::new(&message.data()).to_vec()));
+    socket.set_onopen(Some(opened.as_ref().unchecked_ref()));
+    socket.set_onclose(Some(closed.as_ref().unchecked_ref()));
+    socket.set_onmessage(Some(received.as_ref().unchecked_ref()));
+    // A task owns the handlers, because they are not `Send`. The garbage collector would free them late, since it does not see
+    // their part of the module's memory.
+    spawn(async move {
+        sender.closed().await;
+        socket.set_onopen(None);
+        socket.set_onclose(None);
+        socket.set_onmessage(None);
+        drop((opened, closed, received));
+    });
 }
 
 impl Receiver for SocketReceiver {

@@ -267,7 +267,7 @@ async fn the_example_works_in_both_browsers_through_logouts_and_a_restart_of_its
     }
 }
 
-/// Counts the page's open sockets and pending timers. `usage()` adds the sizes of the module's memory and of its table of objects.
+/// Counts the page's open sockets and pending timers. `pages()` measures the module's memory, and `objects()` its tables.
 const COUNTERS: &str = r"import('/page.js').then((page) => page.default()).then((module) => {
     const sockets = [], timers = new Set(), set = setTimeout, clear = clearTimeout;
     self.WebSocket = class extends WebSocket {
@@ -282,7 +282,8 @@ const COUNTERS: &str = r"import('/page.js').then((page) => page.default()).then(
     self.sockets = () => sockets.filter((socket) => socket.readyState != WebSocket.CLOSED).length;
     self.timers = () => timers.size;
     const tables = Object.values(module).filter((item) => item instanceof WebAssembly.Table);
-    self.usage = () => [module.memory.buffer.byteLength, ...tables.map((table) => table.length)];
+    self.pages = () => module.memory.buffer.byteLength / 65536;
+    self.objects = () => tables.map((table) => table.length);
 })";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -294,10 +295,12 @@ async fn a_hundred_changes_of_the_user_leave_no_socket_timer_or_growing_memory_i
         browser.open(&format!("http://{address}/")).await;
         browser.until("document.getElementById('status')?.textContent == 'logged out'").await;
         browser.evaluate(COUNTERS).await;
-        let mut usage = String::new();
+        let mut pages = String::new();
+        let mut objects = String::new();
         for change in 0..WARM_UP + 100 {
             if change == WARM_UP {
-                usage = browser.evaluate("usage()").await;
+                pages = browser.evaluate("pages()").await;
+                objects = browser.evaluate("objects()").await;
             }
             let log_in = format!("(document.forms.login[0].value = 'user{change}', document.forms.login[1].click())");
             browser.evaluate(&log_in).await;
@@ -310,6 +313,9 @@ async fn a_hundred_changes_of_the_user_leave_no_socket_timer_or_growing_memory_i
         }
         // The last node is still running. All its timers share one of the browser.
         browser.until("sockets() == 0 && timers() <= 1").await;
-        assert_eq!(browser.evaluate("usage()").await, usage, "{kind:?}");
+        assert_eq!(browser.evaluate("objects()").await, objects, "{kind:?}");
+        // Memory grows in whole pages, so a slightly higher peak can add one.
+        let added: u32 = browser.evaluate(&format!("pages() - {pages}")).await.parse().unwrap();
+        assert!(added <= 1, "{kind:?}: {added} more pages of memory");
     }
 }
