@@ -167,7 +167,7 @@ def programs(files: Files) -> dict[str, Program]:
             own = {name: content for name, content in files.items() if name.startswith(f"{match[1]}/")}
             found[match[1]] = example(match[2], path, own, files, [] if match[3] else features)
         elif match := re.fullmatch(r"(examples(?:/[\w-]+)?)/([\w-]+)\.rs", path):
-            if match[2] == "mod" or f"{match[1]}/main.rs" in files:
+            if match[2] in ("mod", "build") or f"{match[1]}/main.rs" in files:
                 continue
             own = {path: text}
             if re.search(r"(?m)^mod parent;", text):
