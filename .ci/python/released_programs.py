@@ -264,6 +264,8 @@ def libraries() -> list[str]:
     """Returns the arguments with which rustc finds the libraries."""
     # These two tests have the further libraries that the manual and the tests of the examples use.
     targets = ["--workspace", "--bins", "--test=optional", "--test=telemetry"]
+    # Its build script has copies of libraries, such as `bytes`, which cargo's messages do not tell from the others.
+    targets.append("--exclude=from-tonic")
     command = ["cargo", "build", "--quiet", "--profile=test", *targets, "--message-format=json-render-diagnostics"]
     built = [json.loads(line) for line in subprocess.check_output(command, text=True).splitlines()]
     files: dict[str, str] = {}
