@@ -73,7 +73,8 @@ impl Drill {
         for _ in 0..50 {
             assert_eq!(self.shops.order("tea".into(), 0).await, Ok(350));
         }
-        let page = self.north.page("well", &["The node is up, and all is well", "2 peers", " /s"]).await;
+        // The catalog trusts the shop, so the shop's console shows it, too.
+        let page = self.north.page("well", &["All 2 nodes are up, and all is well", "1 peer", " /s"]).await;
         assert!(page.contains("Own errors") && !page.contains("tile bad"), "{page}");
         self.catalog.page("well-behind", &["The node is up, and all is well"]).await;
         for server in [&self.north, &self.south, &self.catalog] {

@@ -39,7 +39,8 @@ impl Server {
             .env("CATALOG_TLS_CA", certificates.join("ca.pem"))
             .env("CATALOG_TLS_CERT", certificates.join(format!("{name}.pem")))
             .env("CATALOG_TLS_KEY", certificates.join(format!("{name}.key")))
-            .env("CATALOG_TRUST", "north,south,east")
+            // The catalog believes the users that the shops name.
+            .envs(behind.is_empty().then_some(("CATALOG_TRUST", "north,south,east")))
             .env("CONSOLE_ADDRESS", "127.0.0.1:0")
             .env("CONSOLE_TOKEN", CONSOLE_TOKEN)
             .stdin(Stdio::piped())
