@@ -44,9 +44,8 @@ use proc_macro::TokenStream;
 /// `#[distributed]` on a method takes these options:
 ///
 /// - `name = ".."`: the whole name on the wire.
-/// - `complete`: the method runs to its end even if its caller gives up.
-/// - `cancellable`: the method ends at its next await if its caller gives up, even if the caller is on the same node.
-///   Without either word, the node decides. By default, only callers on other nodes cancel a method.
+/// - `cancellable`: the method ends at its next await if its caller gives up. By default, it runs to its end.
+/// - `complete`: the method is not dropped if it hangs after its remote caller has left, nor cancelled by a shutdown.
 /// - `urgent`: calls of the method go ahead of all others that wait for the actor.
 /// - `idempotent`: running a call twice does no harm. A reference from `Node::replicas` then repeats it on another
 ///   server if its own is lost, even if it may have run.

@@ -18,11 +18,14 @@ pub struct OutgoingCall<'a> {
     pub instance: u64,
     /// The method.
     pub method: MethodKey<'a>,
-    /// The time at which the call ends, answered or not. It is at most
+    /// The deadline that the peer is told. The call ends then, unless it has an `overtime`. It is at most
     /// [`Limits::call_deadline_max`](crate::limits::Limits::call_deadline_max) from now; a later deadline is shortened to that.
     pub deadline: Instant,
     /// The timeout that the caller chose, for the error message.
     pub timeout: Duration,
+    /// For how many milliseconds after the deadline the caller waits, if the peer has the whole call by then. A follow-up
+    /// has this time in any case.
+    pub overtime_ms: u32,
     /// The trace context to send with the call.
     pub trace: Option<[u8; TRACE_LENGTH]>,
     /// The chain of calls that led to this one. The session does not interpret it. Empty if there is none, at most 8

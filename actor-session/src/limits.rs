@@ -86,8 +86,8 @@ pub struct Limits {
     ///
     /// The last places are kept for actors that have few calls in flight: one in 64, and at least 24 from a limit of 192 on.
     ///
-    /// A call keeps its place, and the room for its arguments, until it is answered. That happens at its deadline at the latest,
-    /// unless it runs a `complete` method. `Node::health` reports it on both nodes when 256 such calls, or a quarter of the places,
+    /// A call keeps its place, and the room for its arguments, until it is answered. A method that has begun goes on
+    /// after its deadline, unless it is `cancellable`. `Node::health` reports it on both nodes when 256 such calls, or a quarter of the places,
     /// have lost their callers.
     ///
     /// When calls pile up, the connection *widens*: it opens all places, and gives the other actors 8 MiB more for their arguments.
@@ -188,7 +188,7 @@ pub struct Limits {
     ///
     /// Methods can send up to 16,777,216 more one-way messages to a full mailbox, so that two actors cannot block each other.
     pub mailbox_length_max: u32,
-    /// Maximum time for which a call waits for its turn at an actor of this node. It then fails with `Overloaded`, and has not
+    /// Maximum time for which a call waits for its turn at an actor of this node, also in interceptors. It then fails with `Overloaded`, and has not
     /// run. Default: unlimited.
     ///
     /// Without this limit, an overloaded actor refuses calls after half of their time. Set it for faster replies under overload, or
@@ -211,8 +211,12 @@ pub struct Limits {
     /// refused first.
     ///
     /// If a method calls the same actor several times, an overloaded actor refuses only the first of these calls. If the later ones
-    /// run out of time, it refuses first calls sooner, after as little as a sixteenth of their time. This limit applies to all of them.
-    /// A call whose timeout ends before the deadline of that method counts as a first call, even if that timeout is the default.
+    /// run out of time, it refuses first calls sooner, after as little as a sixteenth of their time. A later call that waits
+    /// for longer than this limit counts as a miss, and runs. After the method's first 64 calls, one whose timeout ends before the
+    /// deadline of that method counts as a first call.
+    ///
+    /// After the miss of a later call, and for calls that pass interceptors, the refusals end gradually: the allowed wait grows by an
+    /// eighth of a second each second.
     ///
     /// An actor system of your own has to mark its messages with `ResultHandler::is_one_way`, if they have a timeout.
     pub queue_time_max: Duration,

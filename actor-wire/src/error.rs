@@ -1,5 +1,8 @@
 //! The errors of calls: the method's own error, or the system's.
 
+mod returned;
+mod text;
+
 use std::{
     any::Any,
     error::Error,
@@ -9,7 +12,8 @@ use std::{
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{NodeId, concealed, deadline_hint::limits_of_deadline, forms};
+pub use self::{returned::as_returned, text::Unexecuted};
+use crate::{NodeId, concealed, forms};
 
 /// The error of a call: the method's own error, or a failure of the system.
 ///
@@ -24,8 +28,8 @@ use crate::{NodeId, concealed, deadline_hint::limits_of_deadline, forms};
 /// never with the outcome [`NotExecuted`](Outcome::NotExecuted), because the method has run. [`flatten`](Self::flatten)
 /// merges the two. An error enum with serde's derives may also hold a `CallError` in one of its variants.
 ///
-/// Such a nested error gets the outcome `Unknown`, or becomes [`SystemError::Opaque`], which keeps only its text. If the
-/// method returns a plain [`SystemError`] instead, that arrives unchanged, so its outcome is about the nested call.
+/// Such a nested error gets the outcome `Unknown`, or becomes [`SystemError::Opaque`], which keeps only its text. So does a
+/// [`SystemError`] that a method returns, plainly or inside its own error. Inspect a nested call's error inside the method.
 ///
 #[doc = include_str!("examples/call_error.md")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -163,11 +167,12 @@ impl SystemFailure for SystemError {
 /// `docs/protocol.md`.
 ///
 #[doc = include_str!("examples/system_error.md")]
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+// The traits are implemented in `returned.rs`, around these derived functions.
+#[serde(remote = "Self")]
 #[non_exhaustive]
 pub enum SystemError {
     /// The actor has ended, or never existed. Not executed.
-    #[error("no actor {actor}{}", unless_explained(.actor))]
     UnknownActor {
         /// The id that was called, as printed. If the actor has failed or could not start, or has lost its node or its
         /// runtime, that may follow in parentheses.
@@ -175,13 +180,11 @@ pub enum SystemError {
         actor: Box<str>,
     },
     /// The actor has no method of this name. Not executed.
-    #[error("the actor has no distributed method `{method}`; do both sides run the same version?")]
     UnknownMethod {
         /// The method's mangled name.
         method: Box<str>,
     },
     /// Caller and callee disagree on the method's parameters or result. Not executed.
-    #[error("`{method}` has different signatures: `{ours}` here, `{theirs}` there")]
     SignatureMismatch {
         /// The method's mangled name.
         method: Box<str>,
@@ -191,7 +194,6 @@ pub enum SystemError {
         theirs: Box<str>,
     },
     /// The arguments could not be decoded by the callee. Not executed.
-    #[error("the arguments of `{method}` could not be decoded: {why}")]
     BadArguments {
         /// The method's mangled name.
         method: Box<str>,
@@ -199,7 +201,6 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The arguments could not be encoded by the caller. Not executed.
-    #[error("the arguments of `{method}` could not be encoded: {why}")]
     Unencodable {
         /// The method's mangled name.
         method: Box<str>,
@@ -208,13 +209,11 @@ pub enum SystemError {
     },
     /// A limit of the callee's node or of the actor's mailbox is reached. Not executed.
     #[doc(alias = "load_shedding")]
-    #[error("overloaded: {what}")]
     Overloaded {
         /// The limit that was reached.
         what: Box<str>,
     },
     /// The node is shutting down and takes no new calls. Not executed.
-    #[error("the node is shutting down")]
     ShuttingDown,
     /// The call would wait for itself. Not executed.
     ///
@@ -223,22 +222,16 @@ pub enum SystemError {
     ///
     /// Suppose that A calls B and gives up, and B goes on to call C on yet another node. If C then calls A, that may still fail
     /// in this way, although A no longer waits.
-    #[error("deadlock: the call would wait for itself ({})", .chain.join(" -> "))]
     Deadlock {
         /// The chain of calls, from the first to this one, each as `method of actor`.
         chain: Vec<String>,
     },
     /// More calls are nested than the limit allows. Not executed.
-    #[error("more than {limit} calls are nested; is this a loop? (see `Limits::call_chain_length_max`)")]
     ChainTooLong {
         /// The limit on this node.
         limit: u32,
     },
     /// The encoded arguments are longer than a message may be. Not executed.
-    #[error(
-        "the arguments take {length} bytes, and the limit of a message is {limit} \
-         (raise `Limits::message_length_max` on both nodes)"
-    )]
     MessageTooLarge {
         /// Length of the encoded arguments, in bytes.
         length: u64,
@@ -246,7 +239,6 @@ pub enum SystemError {
         limit: u64,
     },
     /// No connection to the node could be made. Not executed.
-    #[error("cannot connect to {address}: {}", concealed::displayed(.why))]
     Connect {
         /// The address or addresses that were tried.
         #[serde(serialize_with = "concealed::place")]
@@ -256,7 +248,6 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The peer is not allowed to make this call. Not executed.
-    #[error("not authorized: {why}")]
     Unauthorized {
         /// The reason for the refusal.
         #[serde(serialize_with = "concealed::refusal")]
@@ -266,10 +257,6 @@ pub enum SystemError {
     ///
     /// A client also assumes this if a load balancer leads it to the same wrong node 8 times in a row, and a web page after 2.
     /// Calls then fail until a `lookup` reaches the wanted node again.
-    #[error(
-        "node {old} has been replaced by {new} at its address (look the name up again, or use `node.service`, whose \
-         references outlive restarts); its actors are gone"
-    )]
     NodeReplaced {
         /// The id of the node before the restart, which the reference points to.
         old: NodeId,
@@ -277,28 +264,21 @@ pub enum SystemError {
         new: NodeId,
     },
     /// Nothing is registered under this name. Not executed.
-    #[error("nothing is registered as `{name}`")]
     UnknownName {
         /// The name that was looked up.
         name: Box<str>,
     },
     /// Another actor is already registered under this name. Nothing was changed.
-    #[error("the name `{name}` is taken by another actor")]
     NameTaken {
         /// The name.
         name: Box<str>,
     },
     /// Nothing is known about the node: no address, no session. Not executed.
-    #[error(
-        "unknown node {node}: connect to its address first; a node that passes a reference on has to `trust` both the \
-         actor's node and the receiver"
-    )]
     UnknownNode {
         /// The node's id.
         node: NodeId,
     },
     /// The id belongs to an actor of another type, or to one that lacks a method of a protocol. Not executed.
-    #[error("{}", wrong_type(.actor, .expected))]
     WrongType {
         /// The actor's id, as printed.
         actor: Box<str>,
@@ -306,7 +286,6 @@ pub enum SystemError {
         expected: Box<str>,
     },
     /// The text is not an address, or no transport of this node supports its scheme. Not executed.
-    #[error("{}", bad_address(.address, .why))]
     BadAddress {
         /// The text. If it is empty, `why` is the whole message.
         #[serde(serialize_with = "concealed::from_address_on")]
@@ -316,34 +295,26 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The limits of a node contradict each other. Nothing was started.
-    #[error("bad limits: {why}")]
     BadLimits {
         /// The limits that are wrong, and what they have to be.
         why: Box<str>,
     },
     /// The deadline of the call passed.
-    #[error(
-        "no reply within {} ms ({}){}",
-        .after.as_millis(), outcome_in_words(*.outcome), limits_of_deadline(*.after, *.outcome)
-    )]
     Deadline {
         /// The time that the call was given.
         after: Duration,
-        /// `NotExecuted` while the call waited on this node, `Unknown` afterwards.
+        /// `NotExecuted` if the call is known not to have begun, and otherwise `Unknown`.
         outcome: Outcome,
     },
     /// The actor ended before it answered.
-    #[error("the actor stopped before it replied ({})", outcome_in_words(*.outcome))]
     ActorStopped {
         /// `NotExecuted` for a call that was queued, `Unknown` for the one that was running.
         outcome: Outcome,
     },
     /// The connection to the node was lost while the call was in flight. The method may have run.
-    #[error("{0}")]
     Network(NetworkError),
     /// The method panicked. Its actor has ended, unless it resumes after panics or each call has a clone of it.
     /// Executed.
-    #[error("`{method}` panicked{}", .message.as_deref().map(|text| format!(": {text}")).unwrap_or_default())]
     Panicked {
         /// The method's mangled name.
         method: Box<str>,
@@ -351,7 +322,6 @@ pub enum SystemError {
         message: Option<Box<str>>,
     },
     /// The reply could not be decoded by the caller. Executed.
-    #[error("the reply of `{method}` could not be decoded: {why}")]
     BadReply {
         /// The method's mangled name.
         method: Box<str>,
@@ -359,7 +329,6 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The encoded result is longer than a message may be, or cannot be encoded at all. Executed.
-    #[error("the result takes {length} bytes, but {}", room_for_reply(*.limit))]
     ReplyTooLarge {
         /// Length of the encoded result, in bytes.
         length: u64,
@@ -367,17 +336,14 @@ pub enum SystemError {
         limit: u64,
     },
     /// The method's own error, as text, because its node does not send the error's type. Executed.
-    #[error("{text}")]
     Opaque {
         /// The error, as displayed by its node.
         #[serde(serialize_with = "concealed::from_address_on")]
         text: Box<str>,
     },
     /// The caller cancelled the call before it had ended. The method may have run.
-    #[error("the call was cancelled")]
     Cancelled,
     /// The node has no such constructor, so the actor cannot be started there. Not executed.
-    #[error("node {node} cannot start an actor by `{constructor}`: {why}")]
     UnknownConstructor {
         /// The constructor's mangled name.
         constructor: Box<str>,
@@ -387,14 +353,12 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The actor was created, but its method under `#[on_start]` failed. Executed.
-    #[error("the actor could not start: {why}")]
     StartFailed {
         /// The reason and its causes, in words.
         #[serde(serialize_with = "concealed::from_address_on")]
         why: Box<str>,
     },
     /// The actor's state could not be loaded from its store, or a change could not be saved there.
-    #[error("{actor}: {} ({})", concealed::displayed(.why), outcome_in_words(*.outcome))]
     Storage {
         /// The actor, as its type and its key.
         actor: Box<str>,
@@ -405,7 +369,6 @@ pub enum SystemError {
         outcome: Outcome,
     },
     /// A service that speaks another protocol has failed.
-    #[error("the service has failed at `{method}`: {} ({})", concealed::displayed(.why), outcome_in_words(*.outcome))]
     Service {
         /// The method's mangled name.
         method: Box<str>,
@@ -416,7 +379,6 @@ pub enum SystemError {
         outcome: Outcome,
     },
     /// The actor may exist, but it does not run on the node that was asked. Not executed.
-    #[error("no actor {actor} of this node: {why}")]
     WrongNode {
         /// The actor's id, as printed.
         actor: Box<str>,
@@ -425,18 +387,7 @@ pub enum SystemError {
     },
 }
 
-/// Says why there is no room for a reply, and names the setting. Only the limit tells the causes apart.
-fn room_for_reply(limit: u64) -> String {
-    if limit == 0 {
-        return "the actor's node has no memory left for replies that wait to be sent \
-                (raise its `Limits::outbound_bytes_per_node_max`, or `replies_waiting_bytes_max` if they are for one peer)"
-            .into();
-    }
-    format!(
-        "there is room for only {limit} (raise `Limits::message_length_max` on both nodes; if that allows more, see \
-         `replies_waiting_bytes_max` of the actor's node, and `inbound_bytes_per_node_max` of the caller's)"
-    )
-}
+impl Error for SystemError {}
 
 impl SystemError {
     /// Returns `true` if the error may mean that the actor runs elsewhere now, or will soon be back.
@@ -524,43 +475,15 @@ impl SystemError {
     /// Returns this error for a call that has partly run. If it says `NotExecuted`, it becomes `Unknown` or `Opaque`.
     #[doc(hidden)]
     pub fn after_execution(mut self) -> Self {
-        if let Self::Deadline { outcome, .. } | Self::ActorStopped { outcome } | Self::Storage { outcome, .. } =
-            &mut self
+        if let Self::Deadline { outcome, .. }
+        | Self::ActorStopped { outcome }
+        | Self::Storage { outcome, .. }
+        | Self::Service { outcome, .. } = &mut self
             && *outcome == Outcome::NotExecuted
         {
             *outcome = Outcome::Unknown;
         }
         if self.outcome() == Outcome::NotExecuted { Self::Opaque { text: self.to_string().into() } } else { self }
-    }
-}
-
-/// Returns the usual reasons why an actor is unknown, unless its id comes [with a cause](SystemError::ended_because).
-fn unless_explained(actor: &str) -> &'static str {
-    if actor.contains(" (") {
-        return "";
-    }
-    ": it has ended or never existed (an actor ends if it is stopped or panics, or once the last reference to it was \
-     dropped, unless `retain` or `register` keeps it)"
-}
-
-fn wrong_type(actor: &str, expected: &str) -> String {
-    match expected.split_once(" in ") {
-        Some((method, protocol)) => {
-            format!("actor {actor} has no method `{method}` of `{protocol}`: it has another version, or another type")
-        }
-        None => format!("actor {actor} is not a `{expected}`"),
-    }
-}
-
-fn bad_address(address: &str, why: &str) -> String {
-    if address.is_empty() { why.into() } else { format!("`{address}` is not an address this node can use: {why}") }
-}
-
-fn outcome_in_words(outcome: Outcome) -> &'static str {
-    match outcome {
-        Outcome::NotExecuted => "the method did not run",
-        Outcome::Unknown => "the method may have run",
-        Outcome::Executed => "the method ran",
     }
 }
 

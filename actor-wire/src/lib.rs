@@ -84,7 +84,7 @@ pub use self::{
     codec::{Described, JsonForms, KeptMessage, ParameterType, Piece},
     concealed::{conceal_addresses_if, with_shortened_error},
     entity_names::{EntityNames, NameTable},
-    error::system_error,
+    error::{Unexecuted, as_returned, system_error},
     future::{now_or_never, store_waker, wake},
     hash::{SPLIT_MIX_STEP, hash_bytes, hash_more, mix_bits, split_mix},
     invocation::{decode_arguments, decode_with},

@@ -81,6 +81,12 @@ pub struct LogLine {
 }
 
 impl LogLimit {
+    /// Creates a limit that has admitted no line yet.
+    #[must_use]
+    pub const fn new() -> Self {
+        Self(Mutex::new(Logged { latest: Vec::new(), skipped: 0 }))
+    }
+
     /// Returns `Some` if a line about this subject may be logged now.
     pub fn admit(&self, subject: impl Hash) -> Option<LogLine> {
         let now = now();

@@ -12,6 +12,7 @@ pub struct MethodInfo {
     method_with_types: &'static str,
     takes_stream: bool,
     is_cancellable: bool,
+    is_delegating: bool,
     is_local: bool,
     is_idempotent: bool,
     timeout: Option<Duration>,
@@ -98,6 +99,7 @@ impl MethodInfo {
             hash,
             takes_stream,
             is_cancellable: false,
+            is_delegating: false,
             is_local: false,
             is_idempotent: false,
             timeout: None,
@@ -109,6 +111,13 @@ impl MethodInfo {
     #[must_use]
     pub const fn cancellable_if(mut self, is_cancellable: bool) -> Self {
         self.is_cancellable = is_cancellable;
+        self
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn delegating(mut self) -> Self {
+        self.is_delegating = true;
         self
     }
 
@@ -275,7 +284,7 @@ impl MethodInfo {
         self.parts.is_urgent
     }
 
-    /// Returns `true` if the method runs to its end even if its caller gives up: `#[distributed(complete)]`.
+    /// Returns `true` if the method is not even dropped if it hangs, or by a shutdown: `#[distributed(complete)]`.
     #[must_use]
     pub const fn completes(&self) -> bool {
         self.parts.completes
@@ -285,6 +294,13 @@ impl MethodInfo {
     #[must_use]
     pub const fn is_cancellable(&self) -> bool {
         self.is_cancellable
+    }
+
+    /// Returns `true` if the method returns a `Delegated` reply.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_delegating(&self) -> bool {
+        self.is_delegating
     }
 
     /// Returns `true` if a call may be repeated even if it may have run: `#[distributed(idempotent)]`.

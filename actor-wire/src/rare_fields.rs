@@ -26,11 +26,10 @@ pub struct RareFields {
     /// `true` for the call by which a subscription reads an entity. An overloaded entity does not refuse it: it is repeated until
     /// it has run, and so would only lose its place in the queue.
     pub is_live: bool,
-    /// `true` if the calling method has had a reply from the same actor, and passes its own deadline on. An overloaded actor
-    /// refuses other calls in its place.
-    pub is_follow_up: bool,
     /// The interceptors of the reference through which the call is made. They are not sent.
     pub interceptors: Option<LocalOption>,
+    /// The call's place among those that approach its actor through interceptors. It is not sent.
+    pub approach: Option<LocalOption>,
     /// The id in `once` as it has arrived, once that was tied to a user. An interceptor may name another one. It is not sent.
     pub untied_once: Option<OnceId>,
 }

@@ -38,7 +38,7 @@ pub trait Reply<Q>: 'static {
     /// The method's own error; [`Never`] if the method returns no `Result`.
     type Error: Send + 'static;
 
-    /// Converts the declared result to a value or an error.
+    /// Converts what a method has returned to a value or an error. That error never says `NotExecuted`, because the method has run.
     fn split(declared: Self::Declared) -> Result<Self::Value, Self::Error>;
 
     /// Converts a value or an error to the declared result.
@@ -110,8 +110,12 @@ impl<Q: Codec<T> + Codec<E>, T: Send + 'static, E: Send + 'static> Reply<Q> for 
     type Value = T;
     type Error = E;
 
+    #[inline]
     fn split(declared: Result<T, E>) -> Result<T, E> {
-        declared
+        match declared {
+            Ok(value) => Ok(value),
+            Err(error) => Err(crate::as_returned::<Q, E>(error)),
+        }
     }
 
     fn join(result: Result<T, E>) -> Result<T, E> {

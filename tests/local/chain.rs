@@ -202,7 +202,7 @@ async fn a_chain_ends_at_its_limit() {
         let path: Path = kept.iter().map(|actor| nodes[0].resolve(actor.id()).unwrap()).collect();
         let stopped_by = path[0].go(path[1..].to_vec()).await.unwrap();
         let error = SystemError::ChainTooLong { limit };
-        assert_eq!(stopped_by, [error.to_string()]);
+        assert_eq!(stopped_by, [format!("{error} (`local::chain::Link::go` did not run)")]);
         assert_eq!(visits.load(Ordering::SeqCst), u64::from(limit));
         // One call less is well, and at the end of a full chain a cast begins a new one.
         let longest = path[1..limit as usize].to_vec();

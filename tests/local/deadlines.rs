@@ -82,6 +82,11 @@ impl Worker {
         self.seen.work().await;
     }
 
+    #[distributed(cancellable)]
+    async fn work_while_wanted(&mut self) {
+        self.seen.work().await;
+    }
+
     #[distributed(complete)]
     async fn work_to_the_end(&mut self) {
         self.seen.work().await;
@@ -105,8 +110,8 @@ impl Worker {
         let left = ctx.deadline().unwrap() - started.into_std();
         let other = self.other.as_ref().unwrap();
         let result = match timeout {
-            Some(timeout) => other.work().timeout(timeout).await,
-            None => other.work().await,
+            Some(timeout) => other.work_while_wanted().timeout(timeout).await,
+            None => other.work_while_wanted().await,
         };
         let result = result.map_err(|CallError::System(error)| error);
         self.seen.answers.lock().unwrap().push(Answer { result, took: started.elapsed(), left });
@@ -242,7 +247,7 @@ async fn a_call_that_was_never_polled_does_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_nested_call_has_what_is_left_of_the_time() {
+async fn a_nested_call_of_a_cancellable_method_has_what_is_left_of_the_time() {
     // Its own default, a longer time and a shorter one.
     for (pause, asked, after) in
         [(4 * SECOND, None, 6 * SECOND), (SECOND, Some(60 * SECOND), 9 * SECOND), (SECOND, Some(SECOND), SECOND)]
@@ -309,7 +314,7 @@ async fn soon(future: impl Future<Output = ()>) {
 async fn a_remote_call_that_is_dropped_is_cancelled_at_the_methods_next_await() {
     let (_network, _nodes, actor, seen) = remote_worker().await;
     for round in 1..=3 {
-        let dropped = tokio::time::timeout(SECOND, actor.work().into_future()).await;
+        let dropped = tokio::time::timeout(SECOND, actor.work_while_wanted().into_future()).await;
         assert!(dropped.is_err());
         soon(seen.over.pass()).await;
         assert_eq!(seen.counts(), (round, 0, round));
@@ -322,7 +327,7 @@ async fn a_remote_call_that_is_dropped_is_cancelled_at_the_methods_next_await() 
 #[tokio::test(start_paused = true)]
 async fn a_remote_call_whose_time_is_over_is_cancelled_at_the_methods_next_await() {
     let (_network, _nodes, actor, seen) = remote_worker().await;
-    assert_eq!(deadline(actor.work().timeout(SECOND).await), (SECOND, Outcome::Unknown));
+    assert_eq!(deadline(actor.work_while_wanted().timeout(SECOND).await), (SECOND, Outcome::Unknown));
     soon(seen.over.pass()).await;
     assert_eq!(seen.counts(), (1, 0, 1));
     actor.note().await.unwrap();
@@ -331,7 +336,7 @@ async fn a_remote_call_whose_time_is_over_is_cancelled_at_the_methods_next_await
 #[tokio::test(start_paused = true)]
 async fn the_deadline_of_a_remote_call_holds_where_its_caller_cannot_be_heard() {
     let (network, [a, b], actor, seen) = remote_worker().await;
-    let mut call = actor.work().timeout(2 * SECOND).into_future();
+    let mut call = actor.work_while_wanted().timeout(2 * SECOND).into_future();
     let started = Instant::now();
     assert!(poll!(&mut call).is_pending());
     while seen.counts().0 == 0 {

@@ -21,7 +21,7 @@ struct Worker {
 
 #[distributed_actor]
 impl Worker {
-    #[distributed]
+    #[distributed(cancellable)]
     async fn work(&mut self, #[ctx] ctx: &Context<Self>, item: u32) -> Result<String, String> {
         let left =
             ctx.deadline().map(|deadline| deadline.saturating_duration_since(tokio::time::Instant::now().into_std()));

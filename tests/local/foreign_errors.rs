@@ -282,7 +282,8 @@ async fn an_error_that_can_be_encoded_keeps_its_type_and_value() {
     let [server, client] = Network::seeded(2).nodes().await;
     for disk in here_and_there(&client, server.spawn(Disk)) {
         assert_eq!(own(disk.encodable().await), Missing(2));
-        assert_eq!(own(disk.system_error().await), SystemError::ShuttingDown);
+        // The method has run.
+        assert_eq!(own(disk.system_error().await), SystemError::Opaque { text: "the node is shutting down".into() });
     }
     let index = server.spawn(Index(std::marker::PhantomData));
     assert_eq!(own(index.find('a').await), keyed::Unknown('a'));

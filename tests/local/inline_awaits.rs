@@ -131,7 +131,8 @@ async fn calls_that_begin_on_one_stack_keep_their_chain_and_deadline() {
     let passed = clerks[0].pass(clerks[1..].to_vec()).timeout(777 * MS).await;
     assert_eq!(passed.unwrap(), (30, 777 * MS));
     let cycle = clerks[0].pass(vec![clerks[0].clone(), clerks[2].clone(), clerks[1].clone()]).await.unwrap_err();
-    assert!(matches!(&cycle, CallError::Actor(SystemError::Deadlock { chain }) if chain.len() == 4), "{cycle:?}");
+    let text = cycle.to_string();
+    assert!(text.starts_with("deadlock") && text.matches(" -> ").count() == 3, "{cycle:?}");
 }
 
 #[test]

@@ -147,7 +147,7 @@ async fn a_credential_reaches_neither_a_callback_nor_the_receiver_of_its_referen
     let other = ActorRef::with_credential(&client.service::<Shop>(third.address(), "shop").unwrap(), "token of third");
     let shop = ActorRef::with_credential(&shop, "token of admin");
     let refusal = shop.ask(other.clone()).await.unwrap_err().to_string();
-    assert!(refusal.ends_with("log in first") && !format!("{shop:?} {:?}", shop.user()).contains("token"), "{refusal}");
+    assert!(refusal.contains("log in first") && !format!("{shop:?} {:?}", shop.user()).contains("token"), "{refusal}");
     assert_eq!(*asked.lock().unwrap(), [("user", None, None)]);
     assert_eq!(other.user().await.unwrap().unwrap(), "third");
 }

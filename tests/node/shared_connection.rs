@@ -22,7 +22,7 @@ struct Desk;
 
 #[distributed_actor]
 impl Desk {
-    #[distributed]
+    #[distributed(cancellable)]
     async fn hang(&self, _load: Bytes) {
         pending().await
     }

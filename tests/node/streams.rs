@@ -150,7 +150,7 @@ impl Exchange {
         Bundle { name: "bundle".into(), numbers: Streaming::from_iter(0..5), texts, none: None }
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     async fn sum(&mut self, mut numbers: Streaming<u64>) -> Result<u64, String> {
         let mut sum = 0;
         while let Some(number) = numbers.next().await {

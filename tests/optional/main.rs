@@ -27,6 +27,7 @@ mod ending_entities;
 mod execution;
 mod files;
 mod finding_entities;
+mod finishing;
 mod frozen_owner;
 mod generic_methods;
 mod group_balance;

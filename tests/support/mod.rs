@@ -87,7 +87,7 @@ impl Worker {
     }
 
     /// Takes one permit of the test's gate.
-    #[distributed]
+    #[distributed(cancellable)]
     pub async fn wait(&mut self, number: u64) -> u64 {
         self.begun.fetch_add(1, Ordering::SeqCst);
         if let Some(gate) = &self.gate {
@@ -102,7 +102,7 @@ impl Worker {
         tokio::time::sleep(time).await;
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     pub async fn hang(&mut self) {
         self.begun.fetch_add(1, Ordering::SeqCst);
         std::future::pending().await

@@ -57,7 +57,7 @@ impl Hop {
         self.next.as_ref().unwrap().trace().trace_parent(TraceParent::new(0xa, 1, 0).unwrap()).await.unwrap()
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     async fn slowly(&self, milliseconds: u64, fails: bool) -> Result<(), String> {
         self.begun.notify_one();
         sleep(Duration::from_millis(milliseconds)).await;

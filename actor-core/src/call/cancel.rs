@@ -17,14 +17,18 @@ use actor_wire::{lock, store_waker, wake};
 
 use crate::BoxFuture;
 
-/// Cancels an incoming call, or a task of an actor, at its next await. For calls, an actor system keeps a clone, and
-/// cancels it when the caller reports that it has given up.
+/// Cancels an incoming call, or a task of an actor. For calls, an actor system keeps a clone, and cancels it when the caller
+/// reports that it has given up.
+///
+/// A task ends at its next await, and so does a `cancellable` method. Any other method that has begun runs on.
 #[derive(Clone, Default)]
 pub struct CancelToken(Arc<CancelState>);
 
 #[derive(Default)]
 struct CancelState {
     cancelled: Latch,
+    /// `true` if the method has to end although it is not `cancellable`.
+    is_aborted: AtomicBool,
     /// The actor in whose mailbox a call had to wait, and its ticket there.
     queued: OnceLock<(Weak<dyn QueuesCalls>, u64)>,
 }
@@ -56,6 +60,26 @@ impl CancelToken {
         {
             actor.cancel_queued(*ticket);
         }
+    }
+
+    /// Cancels the call, and ends its method at the next await unless that is `complete`. For a shutdown whose time is over.
+    #[doc(hidden)]
+    pub fn abort(&self) {
+        self.0.is_aborted.store(true, Ordering::SeqCst);
+        self.cancel();
+    }
+
+    /// Returns `true` if the call was aborted. Otherwise `waker` is woken when it is.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn poll_abort(&self, waker: &Waker) -> bool {
+        store_waker(&mut lock(&self.0.cancelled.waker), waker);
+        self.0.is_aborted.load(Ordering::SeqCst)
+    }
+
+    /// Returns `false` if this is the last clone, and so its call has ended.
+    pub(crate) fn is_in_use(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
     }
 
     /// Returns `true` if the token was cancelled.

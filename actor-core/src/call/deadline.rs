@@ -60,10 +60,18 @@ impl Expiry {
             }
             Self::Listed(waker) if waker.renew(cx.waker()) => return Poll::Pending,
             Self::Listed(_) | Self::ListedElsewhere => *self = Self::Timer(system.sleep_until(deadline)),
-            Self::Timer(_) => {}
-            Self::Passed => return Poll::Ready(()),
+            Self::Timer(_) | Self::Passed => {}
         }
-        let Self::Timer(timer) = self else { return Poll::Pending };
+        self.poll_timer(cx)
+    }
+
+    /// Waits for a timer that was set.
+    pub(crate) fn poll_timer(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let timer = match self {
+            Self::Timer(timer) => timer,
+            Self::Passed => return Poll::Ready(()),
+            Self::Unset | Self::Listed(_) | Self::ListedElsewhere => return Poll::Pending,
+        };
         ready!(poll_without_budget(timer.as_mut(), cx));
         *self = Self::Passed;
         Poll::Ready(())

@@ -11,7 +11,7 @@ use crate::{BoxFuture, SystemError};
 ///
 #[doc = include_str!("../examples/delegated.md")]
 ///
-/// The deadline of the call applies until the reply is there. A caller that gives up also ends what it waits for. If the
+/// Like a method, the reply runs to its end although its caller gives up, unless the method is `cancellable`. If the
 /// other actor is lost, the call fails with its error, and never with the outcome
 /// [`NotExecuted`](crate::Outcome::NotExecuted): the method itself has run.
 ///
@@ -22,15 +22,19 @@ pub struct Delegated<T>(pub(crate) ReplySource<T>);
 
 pub(crate) enum ReplySource<T> {
     Ready(T),
-    Later(BoxFuture<'static, Result<T, SystemError>>),
+    Later {
+        reply: BoxFuture<'static, Result<T, SystemError>>,
+        /// `true` for the call of a `cancellable` method.
+        is_cancellable: bool,
+    },
 }
 
 impl<T: Send + 'static> Delegated<T> {
     /// Replies with the output of a future, which runs beside the actor.
     ///
-    /// The calls that it makes are nested calls. They have their usual timeouts, within the deadline of the original call.
+    /// The calls that it makes are nested calls. They have their usual timeouts, and inherit the deadline of the original call.
     pub fn new(reply: impl Future<Output = T> + Send + 'static) -> Self {
-        Self(ReplySource::Later(Box::pin(async move { Ok(reply.await) })))
+        Self(ReplySource::Later { reply: Box::pin(async move { Ok(reply.await) }), is_cancellable: false })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Recognizes follow-ups, which an overloaded actor serves in place of new requests.
 //!
-//! A call is a *follow-up* if it inherits the deadline of the method that makes it, and that method has waited for a reply of the
-//! same actor before. Its request has passed that actor's queue already, so a refusal would waste the work and leave it half done.
+//! A call is a *follow-up* if the method that makes it has had a reply of the same actor before. Its request has passed that
+//! actor's queue already, so a refusal would waste the work and leave it half done. It does not expire at an inherited deadline either.
 
 use std::{
     hash::{Hash, Hasher},
@@ -14,18 +14,13 @@ use super::{frame::with_open_scope, header::Header};
 
 /// How many actors a method remembers. Further ones replace each other in the last place.
 const ACTORS_MAX: usize = 8;
+/// A method that makes more calls is an import or a loop. Its later calls are follow-ups only if they have its deadline.
+const REQUEST_CALLS_MAX: u32 = 64;
 const EMPTY: u32 = 0;
 
 /// The actors that have replied to one running method, as hashes of their ids.
 #[derive(Default)]
 pub(crate) struct Repliers([AtomicU32; ACTORS_MAX]);
-
-/// The copies of a scope use the list of their original.
-impl Clone for Repliers {
-    fn clone(&self) -> Self {
-        Self::default()
-    }
-}
 
 impl Repliers {
     fn add(&self, actor: u32) {
@@ -46,14 +41,18 @@ impl Repliers {
 /// Notes that an actor has replied to the running method, if there is one.
 #[inline]
 pub(super) fn note_reply(actor: &impl Hash) {
-    with_open_scope(|scope| scope.repliers().add(hash_of(actor)));
+    with_open_scope(|scope| scope.nested_calls().repliers.add(hash_of(actor)));
 }
 
-/// Returns `true` if the call with this header, which is just being made, is a follow-up.
+/// Counts a call that is just being made, and marks it if it is a follow-up.
 #[inline]
-pub(super) fn is_follow_up(header: &Header, actor: &impl Hash) -> bool {
-    let Some(caller) = &header.parent else { return false };
-    caller.deadline() == header.deadline && caller.repliers().contains(hash_of(actor))
+pub(super) fn mark_follow_up(header: &mut Header, actor: &impl Hash) {
+    let Some(caller) = &header.parent else { return };
+    let calls = caller.nested_calls();
+    let is_of_request = calls.count_made() < REQUEST_CALLS_MAX || caller.deadline() == header.deadline;
+    if is_of_request && calls.repliers.contains(hash_of(actor)) {
+        header.set_follow_up();
+    }
 }
 
 /// Returns a hash that is not [`EMPTY`].

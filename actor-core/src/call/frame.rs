@@ -13,7 +13,7 @@ use std::{
 
 use actor_wire::OnDrop;
 
-use super::{header::Header, metadata::Metadata, scope::Named, waits::Waits};
+use super::{abandoned::MethodEnding, header::Header, metadata::Metadata, scope::Named, waits::Waits};
 use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
 
 // One pointer, because the processor stalls if it copies a wider value that was just written in parts.
@@ -95,18 +95,31 @@ pub(crate) struct MethodFrame {
     pub(crate) header: Option<Header>,
     /// Created when it is needed, as when the method calls another actor. Most methods do not.
     scope: OnceCell<CallScope>,
+    /// Set if the method has called a short `fn`, which needs no scope.
+    has_called: Cell<bool>,
 }
 
 /// An actor that runs a method.
 pub(crate) trait OpensScope: Named {
     /// Lets other calls descend from a running method. Returns the number of its call, and the actor.
     fn open_call(&self, frame: &MethodFrame) -> Option<(u64, Arc<dyn Named>)>;
+
+    /// Returns what becomes of `method` when its caller gives up.
+    fn ending(&self, method: &MethodInfo) -> MethodEnding;
 }
 
 impl MethodFrame {
     #[inline(always)]
     pub(crate) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
-        Self { method, kind, is_input: false, is_on_clone: false, header: None, scope: OnceCell::new() }
+        Self {
+            method,
+            kind,
+            is_input: false,
+            is_on_clone: false,
+            header: None,
+            scope: OnceCell::new(),
+            has_called: Cell::new(false),
+        }
     }
 
     /// Returns the scope of the caller.
@@ -126,9 +139,14 @@ impl MethodFrame {
         if let Some(scope) = self.scope() {
             return Some(scope);
         }
-        let method = self.method?.name();
+        let method = self.method?;
+        let ending = actor.ending(method);
         let (call, actor) = actor.open_call(self)?;
-        let scope = CallScope::enter_method(call, actor, method, self.header.clone().unwrap_or_default());
+        let scope =
+            CallScope::enter_method(call, actor, method.name(), self.header.clone().unwrap_or_default(), ending);
+        if self.has_called.get() {
+            scope.nested_calls().add_effect();
+        }
         Some(self.scope.get_or_init(|| scope))
     }
 
@@ -209,9 +227,24 @@ fn current_scope() -> Option<CallScope> {
 
 /// Calls `look` with the scope of the running method, if it has one already.
 #[inline]
-pub(super) fn with_open_scope(look: impl FnOnce(&CallScope)) {
+pub(crate) fn with_open_scope(look: impl FnOnce(&CallScope)) {
     if MODE.get().has(HAS_FRAME) {
         CURRENT.with(|current| current.frame.scope().map(look));
+    }
+}
+
+/// Notes that a call of the running method has run, or is in flight.
+#[inline]
+pub(crate) fn note_effect() {
+    #[inline(never)]
+    fn note() {
+        CURRENT.with(|current| match current.frame.scope() {
+            Some(scope) => scope.nested_calls().add_effect(),
+            None => current.frame.has_called.set(true),
+        });
+    }
+    if MODE.get().has(HAS_FRAME) {
+        note();
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{CallScope, ChainLink, CodecError, OnceReply, Outcome, SystemError, T
 #[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 pub struct Header {
-    /// The time that the call was given.
+    /// The time within which the call has to begin, and by which its method should reply.
     pub timeout: Duration,
     /// The end of that time. `None` for a one-way message without a timeout.
     pub deadline: Option<Instant>,
@@ -21,6 +21,12 @@ pub struct Header {
     pub parent: Option<CallScope>,
     /// Behind a pointer, because the header is moved several times. `None` if no field is set.
     pub rare: Option<Arc<RareFields>>,
+    /// For how long after the deadline the caller waits for a method that has begun: see `nested.rs`.
+    pub overtime_ms: u32,
+    /// `true` if the call goes on with a request that its actor has begun to serve: see `follow_up.rs`.
+    pub is_follow_up: bool,
+    /// `true` if the call may also begin in its overtime.
+    pub may_begin_late: bool,
 }
 
 impl Header {
@@ -35,7 +41,7 @@ impl Header {
     #[must_use]
     pub fn begun(at: Instant, timeout: Duration) -> Self {
         let deadline = if timeout < FOR_EVER { Some(later(at, timeout)) } else { None };
-        Self { timeout, deadline, parent: None, rare: None }
+        Self { timeout, deadline, ..Self::default() }
     }
 
     /// Returns the deadline, or a time in a century if there is none.
@@ -43,6 +49,54 @@ impl Header {
     #[must_use]
     pub fn end(&self) -> Instant {
         self.deadline.unwrap_or_else(|| after(FOR_EVER))
+    }
+
+    /// Returns for how long after the deadline the caller waits for a method that has begun.
+    #[inline]
+    #[must_use]
+    pub fn overtime(&self) -> Duration {
+        Duration::from_millis(self.overtime_ms.into())
+    }
+
+    /// Sets the overtime, which is at most 49 days.
+    #[inline]
+    pub fn set_overtime(&mut self, time: Duration) {
+        self.overtime_ms = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+    }
+
+    /// Marks the call as a follow-up.
+    #[inline]
+    pub(crate) fn set_follow_up(&mut self) {
+        self.is_follow_up = true;
+        self.may_begin_late = true;
+    }
+
+    /// Returns the times until the caller stops waiting for a method that has begun.
+    #[inline]
+    #[must_use]
+    pub fn times_to_reply(&self) -> Self {
+        if self.overtime_ms == 0 { self.times() } else { self.times_with_overtime() }
+    }
+
+    /// Returns the times until a call that has not begun fails.
+    #[inline]
+    #[must_use]
+    pub fn times_to_begin(&self) -> Self {
+        if self.may_begin_late { self.times_to_reply() } else { self.times() }
+    }
+
+    fn times_with_overtime(&self) -> Self {
+        let overtime = self.overtime();
+        let timeout = self.timeout.saturating_add(overtime);
+        let deadline = self.deadline.map(|deadline| later(deadline, overtime));
+        Self { timeout, deadline, overtime_ms: 0, ..self.times() }
+    }
+
+    /// Returns `true` if a method has made the call.
+    #[inline]
+    #[must_use]
+    pub fn is_nested(&self) -> bool {
+        self.parent.as_ref().is_some_and(|parent| parent.depth() > 0)
     }
 
     /// Returns the error for a deadline that has passed.
@@ -83,12 +137,6 @@ impl Header {
         self.rare.as_ref().is_some_and(|rare| rare.is_live)
     }
 
-    /// Returns `true` for a call through the system that has the mark of a follow-up.
-    #[inline]
-    pub(crate) fn is_follow_up(&self) -> bool {
-        self.rare.as_ref().is_some_and(|rare| rare.is_follow_up)
-    }
-
     /// Reads or changes the rare fields.
     pub fn with_rare<R>(&mut self, change: impl FnOnce(&mut RareFields) -> R) -> R {
         let result = change(Arc::make_mut(self.rare.get_or_insert_default()));
@@ -106,7 +154,6 @@ impl Header {
                 rare.credential = None;
                 rare.once = None;
                 rare.is_json = false;
-                rare.is_follow_up = false;
                 rare.interceptors = None;
                 rare.untied_once = None;
             });
@@ -119,7 +166,7 @@ impl Header {
         self.rare.is_none() && self.parent.as_ref().is_none_or(|parent| parent.metadata().is_none())
     }
 
-    /// Returns a header with only the timeout and the deadline of this one.
+    /// Returns a header with only the times of this one.
     #[inline]
     #[must_use]
     pub fn times(&self) -> Self {
@@ -140,7 +187,7 @@ impl Header {
             return Vec::new();
         }
         let links = self.parent.as_ref().map(CallScope::to_links);
-        forms::encode_chain(links, self.rare.as_deref().unwrap_or(&RareFields::default()))
+        forms::encode_chain(links, self.rare.as_deref().unwrap_or(&RareFields::default()), self.is_follow_up)
     }
 
     /// Reads a peer's [chain](Self::encode_chain) and trace. The header's parent has to be the scope of that peer.
@@ -160,6 +207,10 @@ impl Header {
         correct(&mut links, &mut rare);
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
         self.parent = CallScope::from_links(links, peer).or(self.parent.take());
+        // The result of a call that takes effect once is kept only for a time after its deadline.
+        if forms::is_follow_up(chain) && rare.once.is_none() {
+            self.set_follow_up();
+        }
         self.rare = if rare.is_empty() { None } else { Some(Arc::new(rare)) };
         Ok(())
     }

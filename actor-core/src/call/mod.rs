@@ -1,5 +1,6 @@
 //! Calls: futures that send nothing until they are awaited.
 
+pub(crate) mod abandoned;
 pub(crate) mod any_call;
 mod awake;
 mod caller_types;
@@ -18,6 +19,7 @@ pub(crate) mod header;
 pub(crate) mod inherited;
 pub(crate) mod local_only;
 pub(crate) mod metadata;
+pub(crate) mod nested;
 pub(crate) mod once;
 mod options;
 pub(crate) mod overdue;
@@ -88,8 +90,8 @@ use crate::{
 /// [`SystemError::Cancelled`]. Its method may have run then.
 ///
 /// # Cancel safety
-/// A call that is dropped before its method begins does not run. If it is dropped later, a `complete` method runs to
-/// its end, and a `cancellable` one ends at its next await. Without either word, only a remote method ends early.
+/// A call that is dropped before its method begins does not run. If it is dropped later, the method runs to its end,
+/// wherever its actor is. Only a `cancellable` method ends at its next await.
 #[must_use = "a call does nothing until it is awaited, cast or sent"]
 pub struct Call<'a, M: Method<A>, A: ?Sized + Callable> {
     pub(crate) target: &'a Target<A>,
@@ -305,20 +307,25 @@ impl<T: Send + 'static> Delegated<T> {
     /// The call has the deadline of the original call, up to the longest [`timeout`](Call::timeout). You can give it a shorter
     /// one, and a local actor's [own timeout](crate::SpawnOptions::call_timeout) applies, too. A one-way message without a
     /// deadline leaves the call its usual timeout.
+    ///
+    /// As with any nested call, that deadline only limits when the other method may begin. If that method is `cancellable`, it
+    /// also ends when the original caller gives up.
     pub fn to<M, A>(call: Call<'_, M, A>) -> Self
     where
         A: ?Sized + Callable + 'static,
         M: Method<A, Reply: Reply<RequirementOf<A>, Declared = T>>,
     {
         let panics = PanicPolicy::of(call.target.system());
+        let is_cancellable = call.target.callee().cancels(M::INFO);
         let call = call.into_delegated();
-        Self(ReplySource::Later(Box::pin(async move {
+        let reply = Box::pin(async move {
             let result = match call.await {
                 Ok(value) => Ok(value),
                 Err(CallError::Actor(error)) => Err(error),
                 Err(CallError::System(error)) => return Err(panics.convert(&error).after_execution()),
             };
             Ok(M::Reply::join(result))
-        })))
+        });
+        Self(ReplySource::Later { reply, is_cancellable })
     }
 }

@@ -526,6 +526,15 @@ impl ReplyReceiver for OnceReply {
         }
     }
 
+    fn refuse(&self, error: SystemError) -> bool {
+        let mut state = lock(&self.state);
+        let deliver = if state.has_begun { None } else { state.deliver.take() };
+        drop(state);
+        let Some(deliver) = deliver else { return false };
+        deliver(Err(error));
+        true
+    }
+
     fn hold(&self) {
         lock(&self.state).is_held = true;
     }

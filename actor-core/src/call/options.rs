@@ -6,10 +6,12 @@ use actor_wire::{FOR_EVER, Instant, RareFields, lock, now};
 use tracing::Span;
 
 use super::{
-    follow_up::is_follow_up,
+    abandoned::MethodEnding,
+    follow_up::mark_follow_up,
     frame::{current_metadata, current_trace, has_trace_or_metadata},
     header::Header,
     metadata::Metadata,
+    nested::time_to_begin,
     parts::Unsent,
     spans::{caller_span, message_has_span},
     stream_arguments::Parameters,
@@ -26,8 +28,8 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     ///
     /// Without this, the call gets the method's `#[distributed(timeout = ..)]`. If the method has none, the system's default
     /// applies (10 s), or 1 h if the method takes a `Streaming`. A local actor may have
-    /// [a default of its own](crate::SpawnOptions::call_timeout). A call made by a method never gets more time than that method
-    /// has left.
+    /// [a default of its own](crate::SpawnOptions::call_timeout). A call made by a method has to begin before that method's
+    /// deadline, and has this time once it has begun.
     ///
     /// The stream may be anywhere in an argument, such as in a field. A local call encodes nothing, so it does not see a
     /// stream in a tagged enum or a flattened struct, or behind a key or a tuple's element that is no number or `String`.
@@ -173,7 +175,20 @@ impl CallOptions {
         } else {
             self.timeout_on(settings)
         };
-        self.open_within(&actor.system, timeout)
+        let mut header = self.open_within(&actor.system, timeout)?;
+        if header.overtime_ms > 0 && (method.is_idempotent() || actor.ending_of(method) == MethodEnding::Cancellable) {
+            header.overtime_ms = 0;
+        }
+        Ok(header)
+    }
+
+    /// Opens a call of an actor on another node.
+    pub(crate) fn open_elsewhere(&self, system: &impl ActorSystem, method: &MethodInfo) -> Result<Header, SystemError> {
+        let mut header = self.open(system)?;
+        if method.is_idempotent() || method.is_cancellable() {
+            header.overtime_ms = 0;
+        }
+        Ok(header)
     }
 
     /// Makes the longest timeout the default, for a call whose arguments are encoded and can hold a stream.
@@ -181,14 +196,15 @@ impl CallOptions {
         self.timeout.get_or_insert(settings.call_timeout_max);
     }
 
-    /// Makes the deadline of the running method the default, in place of the system's.
+    /// Makes the deadline of the running method the default, if that is later than the system's.
     pub(super) fn keep_deadline<S: ActorSystem>(&mut self, callee: Callee<'_, S>) {
         let has_own_default = callee.local().is_some_and(|actor| actor.call_timeout().is_some());
         if self.timeout.is_none()
             && !has_own_default
             && let Some(deadline) = CallScope::current().and_then(|scope| scope.deadline())
         {
-            self.timeout = Some(deadline.saturating_duration_since(now()));
+            let left = deadline.saturating_duration_since(now());
+            self.timeout = Some(left.max(callee.system.settings().call_timeout));
         }
     }
 
@@ -209,16 +225,14 @@ impl CallOptions {
         timeout.min(FOR_EVER)
     }
 
-    /// Makes the header of a call that may take `timeout`, but no longer than the running method has left. Fails if no
+    /// Makes the header of a call that may take `own_timeout`, and inherits the deadline of the running method. Fails if no
     /// time is left, or if the chain of calls is too long.
     #[inline(always)]
-    fn open_within(&self, system: &impl ActorSystem, mut timeout: Duration) -> Result<Header, SystemError> {
+    fn open_within(&self, system: &impl ActorSystem, own_timeout: Duration) -> Result<Header, SystemError> {
         let settings = system.settings();
         let parent = CallScope::current();
         let now = now();
-        if let Some(inherited) = parent.as_ref().and_then(CallScope::deadline) {
-            timeout = timeout.min(inherited.saturating_duration_since(now));
-        }
+        let timeout = parent.as_ref().map_or(own_timeout, |caller| time_to_begin(caller, own_timeout, now, settings));
         if timeout.is_zero() {
             return Err(SystemError::Deadline { after: timeout, outcome: Outcome::NotExecuted });
         }
@@ -227,7 +241,11 @@ impl CallOptions {
             return Err(SystemError::ChainTooLong { limit });
         }
         let is_traced = settings.propagator().is_some() || parent.as_ref().is_some_and(|it| it.trace().is_some());
-        let header = Header { timeout, deadline: Some(now + timeout), parent, rare: None };
+        let has_overtime = parent.as_ref().is_some_and(|caller| !caller.is_cancellable());
+        let mut header = Header { timeout, deadline: Some(now + timeout), parent, ..Header::default() };
+        if has_overtime {
+            header.set_overtime(own_timeout - timeout);
+        }
         if is_traced || self.extras.is_some() { self.complete(header, system) } else { Ok(header) }
     }
 
@@ -254,14 +272,12 @@ impl CallOptions {
             self.allow_for_stream(callee.system.settings());
         }
         let span = self.span(callee.system.settings(), method, callee.id);
-        let mut header = self.open(callee.system)?;
+        let mut header = self.open_elsewhere(callee.system, method)?;
         callee.add_options(&mut header);
-        if is_follow_up(&header, callee.id) {
-            header.with_rare(|rare| rare.is_follow_up = true);
-        }
+        mark_follow_up(&mut header, callee.id);
         if callee.may_move_here() {
             // A stream cannot be sent twice.
-            let retry_until = if takes_stream { None } else { header.deadline };
+            let retry_until = if takes_stream { None } else { header.times_to_reply().deadline };
             self.extras.get_or_insert_default().retry_until = retry_until;
         }
         if span.is_some() {
@@ -272,9 +288,10 @@ impl CallOptions {
 
     /// Corrects the header of a remote call whose arguments have shown their stream only when they were encoded.
     #[cold]
-    pub(super) fn reopen_for_stream(&mut self, system: &impl ActorSystem, header: &mut Header) {
+    pub(super) fn reopen_for_stream(&mut self, system: &impl ActorSystem, method: &MethodInfo, header: &mut Header) {
         self.allow_for_stream(system.settings());
-        if let Ok(longer) = self.open(system) {
+        if let Ok(longer) = self.open_elsewhere(system, method) {
+            header.overtime_ms = longer.overtime_ms;
             header.timeout = longer.timeout;
             header.deadline = longer.deadline;
         }
@@ -305,7 +322,8 @@ impl CallOptions {
         } else {
             None
         };
-        let mut header = Header { timeout: FOR_EVER, deadline: None, parent, rare: self.rare_fields(trace) };
+        let mut header =
+            Header { timeout: FOR_EVER, deadline: None, parent, rare: self.rare_fields(trace), ..Header::default() };
         if let Some(timeout) = self.timeout {
             header.timeout = system.settings().shorten(timeout);
             if header.timeout.is_zero() {

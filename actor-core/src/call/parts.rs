@@ -13,7 +13,7 @@ use super::{
     reply_cell::ReplyReceiver,
     spans::{span_of_caller, span_of_sender},
 };
-use crate::{CancelToken, OnceReply};
+use crate::{CancelToken, OnceReply, scheduler::tick::Listed};
 
 /// The parts of a call that waits in a mailbox.
 #[derive(Default)]
@@ -25,15 +25,17 @@ pub(crate) struct CallParts {
     pub(crate) cancel: Option<CancelToken>,
     /// `true` if the caller is a task of this process.
     pub(crate) is_local: bool,
+    /// `true` if a caller on another node, or a gateway's client, waits for the result.
+    pub(crate) has_remote_caller: bool,
     /// `true` if the call is refused when it has waited too long: see `cell/overload/`. That holds for calls with a waiting caller,
     /// except for urgent ones, posts, those of subscriptions, and those that were set aside for their condition.
     pub(crate) may_be_shed: bool,
-    /// `true` if the call goes on with a request that the actor has begun to serve: see `follow_up.rs`.
-    pub(crate) is_follow_up: bool,
     /// When the call was queued, if its header does not tell: it has no deadline, or may be a repetition.
     pub(crate) arrived: Option<Instant>,
     /// `true` if the actor limits its concurrency, and one of its running calls waits for this one, which so needs no place.
     pub(crate) is_nested: bool,
+    /// Answers a nested call of another node at its deadline, unless it has begun: see `cell/overtime.rs`.
+    pub(crate) deadline_watch: Option<Arc<dyn Listed>>,
     /// The caller's span.
     pub(crate) span: Option<Box<tracing::Span>>,
     /// Set for a call that is to take effect once.

@@ -24,6 +24,8 @@ pub(crate) struct PeerAnswer<S: ActorSystem> {
     system: Option<S>,
     panics: PanicPolicy,
     has_begun: AtomicBool,
+    /// Set by whichever comes first: the method's turn, or a refusal.
+    is_decided: AtomicBool,
 }
 
 enum Answering<S: ActorSystem> {
@@ -75,7 +77,13 @@ impl PanicPolicy {
 impl<S: ActorSystem> PeerAnswer<S> {
     pub(crate) fn new(system: &S, handler: Option<S::ResultHandler>, panics: PanicPolicy) -> Self {
         let system = if const { S::Encoder::CARRIES_STREAMS } { None } else { Some(system.clone()) };
-        Self { answering: Mutex::new(handler.map(Answering::Now)), system, panics, has_begun: AtomicBool::new(false) }
+        Self {
+            answering: Mutex::new(handler.map(Answering::Now)),
+            system,
+            panics,
+            has_begun: AtomicBool::new(false),
+            is_decided: AtomicBool::new(false),
+        }
     }
 
     /// Notes that the method has begun.
@@ -113,9 +121,20 @@ impl<S: ActorSystem> PeerAnswer<S> {
 
 impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
     fn begin(&self) -> bool {
+        if self.is_decided.swap(true, Relaxed) {
+            return false;
+        }
         self.set_begun();
         S::ResultHandler::on_begin();
         true
+    }
+
+    fn refuse(&self, error: SystemError) -> bool {
+        let is_refused = !self.is_decided.swap(true, Relaxed);
+        if is_refused {
+            self.fail(error);
+        }
+        is_refused
     }
 
     fn fail(&self, error: SystemError) {
@@ -181,6 +200,14 @@ impl<S: ActorSystem> ReplyReceiver for OnceAnswer<S> {
         ReplyReceiver::fail(&*self.once, error.clone());
         // The caller has its answer, but the system counts failures at the handler.
         self.handler.fail(error);
+    }
+
+    fn refuse(&self, error: SystemError) -> bool {
+        let is_refused = self.once.refuse(error.clone());
+        if is_refused {
+            self.handler.fail(error);
+        }
+        is_refused
     }
 
     fn hold(&self) {

@@ -13,8 +13,10 @@ use super::{
     any_call::{AnyCall, MethodFacts},
     direct::{Begun, InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
-    follow_up::{is_follow_up, note_reply},
+    follow_up::{mark_follow_up, note_reply},
+    frame::{note_effect, with_open_scope},
     header::Header,
+    nested::note_unexecuted,
     overdue::limit_call,
     parts::CallParts,
     polling::PollingCall,
@@ -73,12 +75,20 @@ type Ended<S> = Poll<Result<(), <S as ActorSystem>::Error>>;
 impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     #[inline]
     pub(super) fn advance(&mut self, step: Step, cx: &mut Context<'_>) -> Ended<S> {
-        match step {
+        let is_unexecuted =
+            |ended: &Ended<S>| matches!(ended, Poll::Ready(Err(error)) if error.outcome() == Outcome::NotExecuted);
+        let ended = match step {
             Step::Start => self.start(StartMode::MayRunNow, cx),
             Step::StartAndYield => self.start_and_yield(cx),
             Step::Queue => self.start(StartMode::QueueOnly, cx),
             Step::Wait => self.poll_waiting(cx),
+        };
+        match (step, is_unexecuted(&ended)) {
+            (Step::Wait, true) => with_open_scope(|scope| scope.nested_calls().remove_effect()),
+            (Step::Wait, false) | (_, true) => {}
+            (_, false) => note_effect(),
         }
+        ended
     }
 
     /// Begins the call: sends it to another node, runs a short `fn` at once, or goes on with `queue`.
@@ -117,6 +127,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };
+        mark_follow_up(&mut header, self.callee.id);
         if self.method.may_begin_now && !actor.mailbox.has_backlog() {
             let caller = &mut LocalCaller { actor, method: self.info, reply: self.reply };
             match actor.try_begin(self.info, self.call, &mut header, caller, Some(cx.waker())) {
@@ -134,15 +145,15 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
     /// Puts the call into the actor's mailbox, and looks for its reply once.
     #[inline(never)]
-    fn enqueue(&mut self, actor: &'a ActorCell<S>, header: Header, cx: &mut Context<'_>) -> Ended<S> {
+    fn enqueue(&mut self, actor: &'a ActorCell<S>, mut header: Header, cx: &mut Context<'_>) -> Ended<S> {
+        actor.accept_if_free(&mut header);
         // A call behind others will not have ended by the time it is queued, so its reply gets the waker at once.
         let will_wait = actor.mailbox.has_backlog();
         let waker = if will_wait { Some(cx.waker().clone()) } else { None };
         let (reply, mut parts) = PendingReply::new(actor, header, self.info, self.method.delegates, waker);
         parts.span = span_of_caller();
-        parts.is_follow_up = is_follow_up(&parts.header, self.callee.id);
         if self.callee.may_move_here() {
-            parts.unsent = Some(self.options.expect_move(parts.header.deadline));
+            parts.unsent = Some(self.options.expect_move(parts.header.times_to_reply().deadline));
         }
         let mut queued = match self.call.enqueue(actor, reply.receiver(), parts, EnqueueMode::INLINE) {
             Ok(ticket) => QueuedCall::new(actor, reply, ticket),
@@ -181,11 +192,15 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let has_streams =
             if const { S::Encoder::CARRIES_STREAMS } { encoder.__has_streams() } else { !sent.is_empty() };
         if has_streams && !takes_stream {
-            self.options.reopen_for_stream(system, &mut header);
+            self.options.reopen_for_stream(system, info, &mut header);
         }
         let entered = self.options.remote_span().map(Span::enter);
         let wait = header.parent.as_ref().and_then(record_remote_wait);
-        let mut reply = limit_call(system, header.timeout, self.call.send(system, id, encoder, header, cx.waker()));
+        let mut reply = limit_call(
+            system,
+            header.times_to_reply().timeout,
+            self.call.send(system, id, encoder, header, cx.waker()),
+        );
         if const { !S::Encoder::CARRIES_STREAMS } {
             reply = sent.end_unless_executed(reply);
         }
@@ -233,10 +248,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         drop(entered);
         self.options.take_span();
         match ended {
-            Ok(()) => {
-                note_reply(self.callee.id);
-                self.returned()
-            }
+            Ok(()) => self.returned(),
             Err(error) => self.follow_or_fail(error, is_late, cx),
         }
     }
@@ -301,6 +313,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     /// Ends a call whose method has returned.
     #[inline]
     fn returned(&mut self) -> Ended<S> {
+        note_reply(self.callee.id);
         if let Some(thrown) = self.call.result().thrown() {
             count_thrown(self.callee, self.info, thrown);
         }
@@ -326,6 +339,9 @@ pub(crate) fn counted<S: ActorSystem>(callee: Callee<'_, S>, method: &'static Me
         note_refusal(callee.system.settings(), method, callee.id, None, &converted);
     }
     count(callee, method, ErrorType::of(&converted), &|| error.to_string());
+    if converted.outcome() == Outcome::NotExecuted {
+        note_unexecuted(method, converted);
+    }
     error
 }
 

@@ -8,12 +8,12 @@ use std::{
     pin::Pin,
     sync::{Arc, Weak},
     task::{Context, Poll, Waker, ready},
-    time::Duration,
 };
 
 use actor_wire::{Instant, runtime::PanicWatch};
 
 use super::{
+    abandoned::MethodEnding,
     awake::awake_until,
     deadline::Expiry,
     header::Header,
@@ -54,8 +54,8 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
 /// The cell in which a queued call gets its result, and what its caller needs to give up.
 pub(crate) struct PendingReply<S: ActorSystem> {
     cell: Arc<ResultCell<S>>,
-    deadline: Option<Instant>,
-    timeout: Duration,
+    /// The times of the call. Once its deadline has passed, the overtime takes its place.
+    times: Header,
     /// Tells the method that its caller has given up.
     cancel: Option<CancelToken>,
 }
@@ -74,8 +74,7 @@ impl<S: ActorSystem> PendingReply<S> {
     ) -> (Self, Box<CallParts>) {
         let cell = Arc::new(ReplyCell::waking(caller));
         let cancel = cancel_token(actor, &header, method, delegates);
-        let reply =
-            Self { cell: cell.clone(), deadline: header.deadline, timeout: header.timeout, cancel: cancel.clone() };
+        let reply = Self { cell: cell.clone(), times: header.times(), cancel: cancel.clone() };
         let may_be_shed = !method.is_urgent() && !header.is_live();
         (
             reply,
@@ -134,7 +133,7 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     fn list(&mut self) -> bool {
         if let Expiry::Unset = self.expiry
-            && let Some(deadline) = self.reply.deadline
+            && let Some(deadline) = self.reply.times.deadline
         {
             return self.expiry.list(&self.actor.system, deadline, self.reply.cell.clone());
         }
@@ -145,14 +144,27 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[cold]
     fn poll_give_up(&mut self, cx: &mut Context<'_>) -> Poll<Ended<S>> {
         self.note_wait();
-        let Some(deadline) = self.reply.deadline else { return Poll::Pending };
+        let Some(deadline) = self.reply.times.deadline else { return Poll::Pending };
         ready!(self.expiry.poll(&self.actor.system, deadline, cx));
-        let after = self.reply.timeout;
+        if self.reply.times.overtime_ms > 0 && self.actor.lost_runtime().is_none() {
+            return self.begin_overtime(cx);
+        }
+        let after = self.reply.times.timeout;
         // The end of the runtime ends the timer, too.
         let never_began =
             self.actor.lost_runtime().unwrap_or(SystemError::Deadline { after, outcome: Outcome::NotExecuted });
         let running = SystemError::Deadline { after, outcome: Outcome::Unknown };
         Poll::Ready(self.give_up(never_began, running))
+    }
+
+    /// Lets the actor decide about the call at its inherited deadline, and goes on waiting.
+    fn begin_overtime(&mut self, cx: &mut Context<'_>) -> Poll<Ended<S>> {
+        let actor = self.ticket.as_ref().map_or(self.actor, |ticket| ticket.taker(self.actor));
+        actor.pass_deadline(&self.reply.times, &*self.reply.cell, self.ticket.as_ref().map(|ticket| ticket.number));
+        self.reply.times = self.reply.times.times_to_reply();
+        self.expiry = Expiry::Unset;
+        cx.waker().wake_by_ref();
+        Poll::Pending
     }
 
     /// Abandons the call. Returns its result if that has just come, and otherwise the error for its state.
@@ -280,7 +292,7 @@ impl<S: ActorSystem> Turn for QueuedTurn<S> {
 
 /// Returns a token for a local call, if the method has to learn that its caller has given up.
 ///
-/// That is so if giving up cancels the method or its delegated reply. It is also so if the method may call back: that is no
+/// That is so if giving up may cancel the method or its delegated reply. It is also so if the method may call back: that is no
 /// deadlock once the caller no longer waits.
 #[inline]
 fn cancel_token<S: ActorSystem>(
@@ -290,7 +302,7 @@ fn cancel_token<S: ActorSystem>(
     delegates: bool,
 ) -> Option<CancelToken> {
     let may_call_back = header.parent.is_some() && (method.is_async() || method.uses_context());
-    let may_be_cut = || method.is_async() && actor.completes_method(method) == Some(false);
+    let may_be_cut = || method.is_async() && actor.ending_of(method) == MethodEnding::Cancellable;
     if delegates || may_call_back || may_be_cut() { Some(CancelToken::new()) } else { None }
 }
 

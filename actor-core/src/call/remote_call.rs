@@ -14,8 +14,9 @@ use crate::{
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct RemoteCall {
-    /// The time that the call has: its own timeout, or what is left of its parent's time if that is shorter.
-    /// [`UNLIMITED`](Self::UNLIMITED) for a one-way message without a deadline.
+    /// The time for which the caller waits. [`UNLIMITED`](Self::UNLIMITED) for a one-way message without a deadline.
+    ///
+    /// A nested call may have less [time to begin](Self::time_to_begin).
     pub timeout: Duration,
     /// The instant at which `timeout` is over.
     pub deadline: Instant,
@@ -29,7 +30,7 @@ pub struct RemoteCall {
     /// [stores results](crate::ActorSystem::stores_results) has to send it.
     pub once: Option<OnceId>,
     /// The rest of the header. The fields above take precedence.
-    rare: Option<Arc<RareFields>>,
+    rest: Header,
 }
 
 impl RemoteCall {
@@ -46,11 +47,12 @@ impl RemoteCall {
     #[doc(hidden)]
     #[inline]
     #[must_use]
-    pub fn of(header: Header, types: Option<MethodTypes>) -> Self {
-        let deadline = header.end();
+    pub fn of(mut header: Header, types: Option<MethodTypes>) -> Self {
+        let times = header.times_to_reply();
         let trace = header.trace();
         let once = header.rare.as_ref().and_then(|rare| rare.once);
-        Self { timeout: header.timeout, deadline, parent: header.parent, trace, types, once, rare: header.rare }
+        let parent = header.parent.take();
+        Self { timeout: times.timeout, deadline: times.end(), parent, trace, types, once, rest: header }
     }
 
     /// Returns the header, with what the actor system has changed.
@@ -58,9 +60,12 @@ impl RemoteCall {
     #[inline]
     #[must_use]
     pub fn into_header(self) -> Header {
-        let Self { timeout, deadline, parent, trace, once, rare, .. } = self;
-        let deadline = if timeout < FOR_EVER { Some(deadline) } else { None };
-        let mut header = Header { timeout, deadline, parent, rare };
+        let timeout = self.time_to_begin();
+        let overtime = self.timeout - timeout;
+        let Self { deadline, parent, trace, once, rest, .. } = self;
+        let deadline = if timeout < FOR_EVER { deadline.checked_sub(overtime) } else { None };
+        let mut header = Header { timeout, deadline, parent, ..rest };
+        header.set_overtime(overtime);
         if header.rare.is_some() || trace.is_some() || once.is_some() {
             header.with_rare(|rare| {
                 rare.trace = trace;
@@ -68,6 +73,14 @@ impl RemoteCall {
             });
         }
         header
+    }
+
+    /// Returns the timeout for the callee's system. For a nested call, that is at most what is left of its parent's time.
+    ///
+    /// A [`CallHeader`] contains it.
+    #[must_use]
+    pub fn time_to_begin(&self) -> Duration {
+        if self.rest.overtime_ms == 0 { self.timeout } else { self.timeout.min(self.rest.timeout) }
     }
 
     /// Returns what the callee's system has to know about this call, with the types of the caller's version of `method`.
@@ -88,12 +101,12 @@ impl RemoteCall {
             once: _,
             is_json: _,
             is_live: _,
-            is_follow_up: _,
             interceptors: _,
+            approach: _,
             untied_once: _,
-        } = self.rare.as_deref().cloned().unwrap_or_default();
+        } = self.rest.rare.as_deref().cloned().unwrap_or_default();
         CallHeader {
-            timeout: self.timeout,
+            timeout: self.time_to_begin(),
             chain: self.parent.as_ref().map(CallScope::to_links).unwrap_or_default(),
             options: forms::join_options(self.trace, types.as_deref(), credential.as_ref()),
         }
@@ -130,7 +143,7 @@ pub struct IncomingCall {
     /// Set if the caller has sent its [types](RemoteCall::header_with_types).
     caller_types: Option<Box<str>>,
     /// The rest of the header. The fields above take precedence.
-    rare: Option<Arc<RareFields>>,
+    rest: Header,
 }
 
 impl IncomingCall {
@@ -154,8 +167,19 @@ impl IncomingCall {
     pub fn of(mut header: Header) -> Self {
         header.arrive();
         let trace = header.trace();
-        let Header { timeout, deadline, parent, rare } = header;
-        Self { timeout, deadline, parent, trace, inline: false, once: None, repeat: None, caller_types: None, rare }
+        let parent = header.parent.take();
+        let Header { timeout, deadline, .. } = header;
+        Self {
+            timeout,
+            deadline,
+            parent,
+            trace,
+            inline: false,
+            once: None,
+            repeat: None,
+            caller_types: None,
+            rest: header,
+        }
     }
 
     /// Fails if the caller has sent its types, and they differ from these.
@@ -175,8 +199,8 @@ impl IncomingCall {
     #[inline]
     #[must_use]
     pub fn into_header(self) -> Header {
-        let Self { timeout, deadline, parent, trace, rare, .. } = self;
-        let mut header = Header { timeout, deadline, parent, rare };
+        let Self { timeout, deadline, parent, trace, rest, .. } = self;
+        let mut header = Header { timeout, deadline, parent, ..rest };
         if header.trace() != trace {
             header.with_rare(|rare| rare.trace = trace);
         }

@@ -20,6 +20,10 @@ pub(crate) trait ReplyReceiver: Send + Sync {
     fn begin(&self) -> bool;
     /// Reports that the job did not run, or not to its end. Does nothing if the result is there already.
     fn fail(&self, error: SystemError);
+    /// Fails a job that has not begun, which then does not run. Returns `false` if it is too late for that.
+    fn refuse(&self, _: SystemError) -> bool {
+        false
+    }
     /// Keeps the result back until [`release`](Self::release). A later failure replaces it. Called when the job runs.
     /// An entity uses this to reply only after its change is saved.
     fn hold(&self) {}
@@ -177,6 +181,15 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
             lock(&self.state).has_failed_late = true;
         }
         self.fill(Err(CallError::System(error.into())));
+    }
+
+    fn refuse(&self, error: SystemError) -> bool {
+        // The job cannot begin once this has.
+        let is_refused = self.begin();
+        if is_refused {
+            self.fill(Err(CallError::System(error.into())));
+        }
+        is_refused
     }
 
     fn hold(&self) {

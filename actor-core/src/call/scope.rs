@@ -10,9 +10,10 @@ use std::{
 use actor_wire::{Instant, forms};
 
 use super::{
-    follow_up::Repliers,
+    abandoned::{MethodEnding, RemoteCaller},
     header::Header,
     metadata::{Metadata, MetadataParts},
+    nested::NestedCalls,
     trace::{TRACE_STATE, checked_trace_state},
     waits::Waits,
 };
@@ -41,7 +42,8 @@ pub(crate) struct ScopeData {
     given_up: OnceLock<CancelToken>,
     /// Set if this is a changed copy. Only its original learns later that the caller may give up.
     original: Option<CallScope>,
-    repliers: Repliers,
+    nested_calls: NestedCalls,
+    pub(crate) ending: MethodEnding,
     /// Zero if this is not a call, but stands for code outside of any actor.
     depth: u32,
 }
@@ -53,6 +55,11 @@ pub(crate) trait Named: Send + Sync {
 
     /// Runs the rest of a call that no longer needs the actor's state. An actor that is still being made has no calls.
     fn run_beside(&self, _: BoxFuture<'static, ()>) {}
+
+    /// Returns a future that completes when a delegated reply of `method` has to be dropped.
+    fn limit_reply(&self, _: &'static MethodInfo, _: RemoteCaller) -> BoxFuture<'static, ()> {
+        Box::pin(std::future::pending())
+    }
 
     /// Reports that a one-way message to the actor has failed.
     fn report_failure(&self, _: &'static MethodInfo, _: SystemError) {}
@@ -76,13 +83,26 @@ enum ActorName {
 
 impl CallScope {
     /// Creates the scope of a method that runs in this process.
-    pub(crate) fn enter_method(call: u64, actor: Arc<dyn Named>, method: &'static str, header: Header) -> Self {
+    pub(crate) fn enter_method(
+        call: u64,
+        actor: Arc<dyn Named>,
+        method: &'static str,
+        header: Header,
+        ending: MethodEnding,
+    ) -> Self {
         // Calls made by this method come from this node, wherever the chain began.
-        Self::enter(call, ActorName::Here(actor), method.into(), header, None)
+        Self::enter(call, ActorName::Here(actor), method.into(), header, None, ending)
     }
 
     /// Creates a scope one level below `header.parent`, whose metadata it inherits.
-    fn enter(call: u64, actor: ActorName, method: Cow<'static, str>, header: Header, peer: Option<Peer>) -> Self {
+    fn enter(
+        call: u64,
+        actor: ActorName,
+        method: Cow<'static, str>,
+        header: Header,
+        peer: Option<Peer>,
+        ending: MethodEnding,
+    ) -> Self {
         let depth = header.parent.as_ref().map_or(0, Self::depth) + 1;
         let metadata = header.parent.as_ref().and_then(|parent| parent.0.metadata.clone());
         Self(Arc::new(ScopeData {
@@ -95,7 +115,8 @@ impl CallScope {
             peer,
             given_up: OnceLock::new(),
             original: None,
-            repliers: Repliers::default(),
+            nested_calls: NestedCalls::default(),
+            ending,
             depth,
         }))
     }
@@ -125,7 +146,7 @@ impl CallScope {
     /// Creates the scope of a child's stop hook. It appears in chains, so that the parent recognizes a call that the hook
     /// makes through another node.
     pub(crate) fn of_childs_stop_hook(call: u64, actor: Arc<dyn Named>) -> Self {
-        Self::enter_method(call, actor, STOP_HOOK, Header::default())
+        Self::enter_method(call, actor, STOP_HOOK, Header::default(), MethodEnding::Default)
     }
 
     /// Returns `false` for a hook, and for code outside of any actor.
@@ -150,7 +171,8 @@ impl CallScope {
             peer,
             given_up: OnceLock::new(),
             original: None,
-            repliers: Repliers::default(),
+            nested_calls: NestedCalls::default(),
+            ending: MethodEnding::Default,
             depth: 0,
         }))
     }
@@ -245,6 +267,15 @@ impl CallScope {
         }
     }
 
+    /// Returns a future that completes when the delegated reply of this call has to be dropped.
+    pub(crate) fn limit_reply(
+        &self,
+        method: &'static MethodInfo,
+        caller: RemoteCaller,
+    ) -> Option<BoxFuture<'static, ()>> {
+        if let ActorName::Here(actor) = &self.0.actor { Some(actor.limit_reply(method, caller)) } else { None }
+    }
+
     /// Reports that this call, a one-way message, has failed.
     pub(crate) fn dead_letter(&self, method: &'static MethodInfo, error: SystemError) {
         if let ActorName::Here(actor) = &self.0.actor {
@@ -315,7 +346,8 @@ impl CallScope {
         }
         for ChainLink { call, actor, method, .. } in links {
             let header = Header { parent: scope, ..Header::default() };
-            scope = Some(Self::enter(call, ActorName::Elsewhere(actor.into()), method.into(), header, peer.clone()));
+            let actor = ActorName::Elsewhere(actor.into());
+            scope = Some(Self::enter(call, actor, method.into(), header, peer.clone(), MethodEnding::Default));
         }
         scope
     }
@@ -343,10 +375,16 @@ impl CallScope {
         self.0.header.deadline
     }
 
-    /// Returns the actors that have replied to the calls of this method.
+    /// Returns what this method knows of the calls that it has made.
     #[inline]
-    pub(super) fn repliers(&self) -> &Repliers {
-        &self.0.original.as_ref().unwrap_or(self).0.repliers
+    pub(crate) fn nested_calls(&self) -> &NestedCalls {
+        &self.0.original.as_ref().unwrap_or(self).0.nested_calls
+    }
+
+    /// Returns `true` if the method ends when its caller gives up.
+    #[inline]
+    pub(crate) fn is_cancellable(&self) -> bool {
+        self.0.ending == MethodEnding::Cancellable
     }
 
     /// Returns the trace context of the call.

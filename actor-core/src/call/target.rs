@@ -8,7 +8,8 @@ use std::{
 use actor_wire::{LocalOption, runtime::EnterGuard};
 
 use crate::{
-    ActorSystem, Callable, Credential, DistributedActor, Header, Hold, IdOf, Local, Presence, Protocol, Target,
+    ActorSystem, Callable, Credential, DistributedActor, Header, Hold, IdOf, Local, MethodInfo, Presence, Protocol,
+    Target,
     cell::{ActorCell, ViewOf},
     scheduler::actor_runtime::ActorRuntime,
     system::{RemoteNotes, RemoteTarget, TargetPlace},
@@ -224,6 +225,14 @@ impl<'a, S: ActorSystem> Callee<'a, S> {
     /// Returns `true` for an entity that this system may have to run one day.
     pub(crate) fn may_move_here(self) -> bool {
         self.presence.is_some()
+    }
+
+    /// Returns `true` if `method` is known to end when its caller gives up.
+    pub(crate) fn cancels(&self, method: &MethodInfo) -> bool {
+        match self.local() {
+            Some(actor) => actor.ending_of(method) == super::abandoned::MethodEnding::Cancellable,
+            None => method.is_cancellable(),
+        }
     }
 }
 

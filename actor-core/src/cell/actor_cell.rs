@@ -23,6 +23,7 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, DeadLetter, ExitReason, MethodInfo, SystemError, Terminated, WeakAnyLocal,
     call::{
+        abandoned::MethodEnding,
         enqueue::Stop,
         frame::PanicText,
         parts::Purpose,
@@ -235,20 +236,24 @@ impl<S: ActorSystem> ActorCell<S> {
         self.me.upgrade().expect("a running actor")
     }
 
-    /// Returns whether `method` runs to its end although its caller gives up. `None` if neither the method, the actor nor
-    /// [`Settings::completes`](crate::Settings::completes) has chosen.
+    /// Returns what becomes of a call of `method` when its caller gives up. The method's choice goes before that of the actor, and that
+    /// before [`Settings::completes`](crate::Settings::completes).
     #[inline]
-    pub(crate) fn completes_method(&self, method: &MethodInfo) -> Option<bool> {
+    pub(crate) fn ending_of(&self, method: &MethodInfo) -> MethodEnding {
         // An entity's `&mut self` method always completes. If it were cut short, half of its change would be saved.
         if method.completes()
             || (method.is_exclusive() && self.owner_of_jobs().is_some_and(|owner| owner.presence().is_some()))
         {
-            return Some(true);
+            return MethodEnding::Complete;
         }
         if method.is_cancellable() {
-            return Some(false);
+            return MethodEnding::Cancellable;
         }
-        self.actor_type.completes.or(self.system.settings().completes)
+        match self.actor_type.completes.or(self.system.settings().completes) {
+            Some(true) => MethodEnding::Complete,
+            Some(false) => MethodEnding::Cancellable,
+            None => MethodEnding::Default,
+        }
     }
 
     pub(crate) fn has_on_stop(&self) -> bool {

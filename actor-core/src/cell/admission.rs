@@ -26,7 +26,7 @@ use crate::{
         any_call::AnyCall,
         direct::{Attempt, Begun, Recipient},
         enqueue::{EnqueueMode, Tried, WhenFull},
-        frame::MethodKind,
+        frame::{MethodKind, note_effect},
         header::Header,
         scope::Named,
     },
@@ -149,6 +149,7 @@ impl<S: ActorSystem> ActorCell<S> {
             }
         }
         self.note_call(method);
+        note_effect();
         match self.run_sync(&mut state, Some(method), job.as_mut(), run) {
             Ok(()) => {
                 self.give_back(state);
@@ -317,6 +318,27 @@ impl<S: ActorSystem> ActorCell<S> {
 
 /// Jobs that wait in the mailbox.
 impl<S: ActorSystem> ActorCell<S> {
+    /// Lets a nested call begin in its overtime if nothing is ahead of it. Its deadline may be only microseconds away, and a switch
+    /// of tasks must not decide whether its method's request is finished.
+    #[inline]
+    pub(crate) fn accept_if_free(&self, header: &mut Header) {
+        if header.overtime_ms > 0 && !header.may_begin_late {
+            header.may_begin_late = self.is_free();
+        }
+    }
+
+    /// Returns `true` if a call would wait for nothing but a thread.
+    fn is_free(&self) -> bool {
+        if self.actor_type.has_conditions {
+            return false;
+        }
+        let Some(owner) = self.owner_of_jobs() else { return self.mailbox.seems_idle() };
+        match owner.presence() {
+            Some(presence) => self.mailbox.seems_idle() && presence.is_fresh(),
+            None => self.mailbox.seems_idle() || owner.free_places(self) > self.mailbox.waiting(),
+        }
+    }
+
     /// Queues `job`, or starts it.
     pub(crate) fn enqueue(&self, job: Box<Job<S>>, mode: EnqueueMode) -> Enqueued<S> {
         if self.mailbox.is_stopping()

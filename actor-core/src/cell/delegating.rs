@@ -1,6 +1,12 @@
 //! Calls whose reply comes from another actor, or from a task.
 
-use std::{any::Any, future::poll_fn, marker::PhantomData, sync::Arc, task::Poll};
+use std::{
+    any::Any,
+    future::{pending, poll_fn},
+    marker::PhantomData,
+    sync::Arc,
+    task::Poll,
+};
 
 use actor_wire::drop_safely;
 use tracing::Span;
@@ -10,8 +16,15 @@ use crate::{
     Arguments, BoxFuture, CallScope, Callable, CancelToken, DeclaredOf, Delegated, Method, MethodInfo, OnceReply,
     Outcome, Reply, SystemError,
     call::{
-        delegated::ReplySource, enqueue::panicked, frame::MethodFrame, header::Header, parts::CallParts,
-        reply_cell::ReplyReceiver, result_to::Receiver, spans::JobSpans,
+        abandoned::{MethodEnding, RemoteCaller},
+        delegated::ReplySource,
+        enqueue::panicked,
+        frame::{MethodFrame, within},
+        header::Header,
+        parts::CallParts,
+        reply_cell::ReplyReceiver,
+        result_to::Receiver,
+        spans::JobSpans,
     },
     system::any_result::ResultSlot,
 };
@@ -69,16 +82,17 @@ async fn reply_to<M: Method<A>, A: ?Sized + Callable>(
     // The actor stores the reply of a call that takes effect once, so it has to wait for that reply itself.
     let is_stored = waiting.once.is_some();
     let send = move |reply| receiver.send(&mut ResultSlot::<M::Reply, _>(Some(M::Reply::split(reply))));
-    let reply = match method.await.0 {
+    let (reply, is_cancellable) = match method.await.0 {
         ReplySource::Ready(reply) => return send(reply),
-        ReplySource::Later(reply) => reply,
+        ReplySource::Later { reply, is_cancellable } => (reply, is_cancellable),
     };
     waiting.owes_reply = true;
     waiting.spans = JobSpans::of_running(waiting.span_of_caller.take());
     let scope = CallScope::current();
     // The actor does not wait, so the other actor may call it without a deadlock.
     waiting.scope = if is_stored { scope.clone() } else { scope.as_ref().map(CallScope::beside) };
-    let mut rest: BoxFuture<'static, ()> = Box::pin(async move { waiting.finish(reply, send).await });
+    let limit = waiting.limit(is_cancellable);
+    let mut rest: BoxFuture<'static, ()> = Box::pin(async move { waiting.finish(reply, limit, send).await });
     if is_stored {
         return rest.await;
     }
@@ -99,6 +113,7 @@ pub(super) struct DelegatedCall {
     once: Option<Arc<OnceReply>>,
     /// Cancelled when the caller gives up.
     cancel: Option<CancelToken>,
+    has_remote_caller: bool,
     times: Header,
     span_of_caller: Option<Span>,
     /// Set once the method has returned. They keep the call's span open until the reply.
@@ -114,17 +129,49 @@ impl DelegatedCall {
         let once = call.and_then(|call| call.once.clone());
         let times = call.map(|call| call.header.times()).unwrap_or_default();
         let span_of_caller = call.and_then(|call| call.span.as_deref()).cloned();
-        Self { method, scope: None, answer, once, cancel, times, span_of_caller, spans: None, owes_reply: false }
+        let has_remote_caller = call.is_some_and(|call| call.has_remote_caller);
+        Self {
+            method,
+            scope: None,
+            answer,
+            once,
+            cancel,
+            has_remote_caller,
+            times,
+            span_of_caller,
+            spans: None,
+            owes_reply: false,
+        }
     }
 
-    /// Awaits the delegated reply, and passes it to `done`. Fails the call if the reply fails, panics or is cancelled.
-    async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
+    /// Returns a future that completes when the reply has to be dropped, unless that is never so.
+    fn limit(&self, is_cancellable: bool) -> Option<BoxFuture<'static, ()>> {
+        let cancel = self.cancel.clone()?;
+        let scope = self.scope.as_ref()?;
+        match scope.0.ending {
+            MethodEnding::Complete => None,
+            MethodEnding::Default if !is_cancellable && !self.has_remote_caller => None,
+            MethodEnding::Default if !is_cancellable => scope
+                .limit_reply(self.method, RemoteCaller { cancel, waits_until: self.times.times_to_reply().deadline }),
+            MethodEnding::Default | MethodEnding::Cancellable => {
+                Some(Box::pin(async move { cancel.unless_cancelled(Box::pin(pending())).await }))
+            }
+        }
+    }
+
+    /// Awaits the delegated reply, and passes it to `done`. Fails the call if the reply fails or panics, or at the `limit`.
+    async fn finish<T>(
+        mut self,
+        mut reply: BoxFuture<'static, Result<T, SystemError>>,
+        mut limit: Option<BoxFuture<'static, ()>>,
+        done: impl FnOnce(T),
+    ) {
         // `reply` is polled as a part of the call, which passes its deadline, trace and metadata on.
         let frame = MethodFrame::from(self.scope.clone());
         let this = &self;
         let mut pending = reply.as_mut();
         let result = poll_fn(move |cx| {
-            if this.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
+            if limit.as_mut().is_some_and(|limit| limit.as_mut().poll(cx).is_ready()) {
                 return Poll::Ready(Err(this.times.given_up(Outcome::Unknown)));
             }
             let mut polled = Poll::Pending;
@@ -139,11 +186,13 @@ impl DelegatedCall {
             (Ok(reply), _) => {
                 self.owes_reply = false;
                 let mut delivery = Some((done, reply));
-                self.in_spans(&mut || {
+                let deliver = &mut || {
                     if let Some((done, reply)) = delivery.take() {
                         done(reply);
                     }
-                });
+                };
+                // The frame knows which calls an error in the reply is about.
+                within(&mut MethodFrame::from(self.scope.clone()), || self.in_spans(deliver));
             }
             (Err(error), Some(once)) => {
                 self.owes_reply = false;

@@ -178,8 +178,11 @@ fn serve<S: ActorSystem>(
             return None;
         }
     };
-    let is_follow_up = header.is_follow_up();
     header.arrive();
+    if cell.system.internals().is_none() && header.is_nested() {
+        // Another system may not report that the caller has given up, so that is assumed to have the usual timeout.
+        header.set_overtime(info.timeout().unwrap_or(cell.system.settings().call_timeout));
+    }
     let may_run_now = inline && once.is_none();
     let panics = PanicPolicy::of(&cell.system);
     let mut caller = RemoteCaller { system: &cell.system, handler: Some(handler), permit, cancel: None, panics };
@@ -213,11 +216,19 @@ fn serve<S: ActorSystem>(
     let is_one_way = is_unmarked || caller.handler.as_ref().is_some_and(ResultHandler::is_one_way);
     let is_post = once.as_ref().is_some_and(|once| once.is_post);
     let may_be_shed = !is_one_way && !is_post && !header.is_live() && !info.is_urgent();
+    if once.is_none() {
+        cell.accept_if_free(&mut header);
+    }
     let (receiver, mut parts) = caller.wait_for(header, once);
     parts.may_be_shed = may_be_shed;
-    parts.is_follow_up = is_follow_up;
+    let watch = if is_post { None } else { cell.deadline_watch(&mut parts) };
     let mode = EnqueueMode { inline: inline && caller.cancel.is_some(), ..EnqueueMode::QUEUED };
-    match call.enqueue(cell, receiver, parts, mode) {
+    let enqueued = call.enqueue(cell, receiver, parts, mode);
+    if let (Some(watch), Ok(ticket)) = (watch, &enqueued) {
+        let own_ticket = ticket.as_ref().filter(|ticket| ticket.redirected.is_none());
+        watch.start(&cell.system, own_ticket.map(|ticket| ticket.number));
+    }
+    match enqueued {
         Ok(Some(Ticket { number, redirected, .. })) => {
             let taker = redirected.as_ref().map_or(cell, |taker| &*taker.0);
             if let Some(cancel) = &caller.cancel {
@@ -246,6 +257,7 @@ struct RemoteCaller<'a, S: ActorSystem> {
 impl<S: ActorSystem> RemoteCaller<'_, S> {
     /// Returns the receiver and the parts of a call that waits.
     fn wait_for(&mut self, header: Header, once: Option<Arc<OnceReply>>) -> (Receiver<S>, Box<CallParts>) {
+        let is_one_way = self.handler.as_ref().is_some_and(ResultHandler::is_one_way);
         let answer = Arc::new(PeerAnswer::new(self.system, self.handler.take(), self.panics));
         let receiver: Arc<dyn ReplyReceiver> = match &once {
             Some(once) => Arc::new(OnceAnswer { once: once.clone(), handler: answer.clone() }),
@@ -254,6 +266,7 @@ impl<S: ActorSystem> RemoteCaller<'_, S> {
         let mut parts = CallParts::of_call(receiver, header);
         // A caller may come back for the result of a call that takes effect once, so that call is not cancelled.
         parts.cancel = if once.is_none() { Some(CancelToken::new()) } else { None };
+        parts.has_remote_caller = !is_one_way;
         parts.once = once;
         self.cancel.clone_from(&parts.cancel);
         (Receiver::Peer(answer, self.permit.take()), parts)

@@ -33,6 +33,7 @@ mod loom_tests;
 pub(crate) mod mailbox;
 pub(crate) mod named;
 pub(crate) mod overload;
+mod overtime;
 mod panics;
 mod pending_job;
 pub(crate) mod plain_ends;

@@ -6,6 +6,7 @@ use super::{ActorCell, CellCore, Counted};
 use crate::{
     ActorSystem, BoxFuture, MethodInfo, SystemError,
     call::{
+        abandoned::{MethodEnding, RemoteCaller, limit_reply},
         frame::{MethodFrame, MethodKind, OpensScope},
         scope::Named,
         waits::Waits,
@@ -29,6 +30,10 @@ impl<S: ActorSystem> OpensScope for ActorCell<S> {
             MethodKind::Sync | MethodKind::Async => self.mailbox.set_running(call),
         }
         Some((call, me))
+    }
+
+    fn ending(&self, method: &MethodInfo) -> MethodEnding {
+        self.ending_of(method)
     }
 }
 
@@ -63,6 +68,10 @@ impl<S: ActorSystem> Named for ActorCell<S> {
 
     fn run_beside(&self, rest: BoxFuture<'static, ()>) {
         run_delegated(self, self.me.upgrade(), rest);
+    }
+
+    fn limit_reply(&self, method: &'static MethodInfo, caller: RemoteCaller) -> BoxFuture<'static, ()> {
+        limit_reply(self.system.unguarded(), method, caller)
     }
 
     fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
@@ -106,6 +115,10 @@ impl<S: ActorSystem> Named for WeakNamed<S> {
     fn run_beside(&self, rest: BoxFuture<'static, ()>) {
         let kept = if self.keeps_for_reply { self.cell.upgrade() } else { None };
         run_delegated(&self.core, kept, rest);
+    }
+
+    fn limit_reply(&self, method: &'static MethodInfo, caller: RemoteCaller) -> BoxFuture<'static, ()> {
+        limit_reply(self.core.system.unguarded(), method, caller)
     }
 
     fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {

@@ -1,20 +1,23 @@
 //! A job whose method waits, and what can end it early.
 
 use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex},
+    sync::Arc,
     task::{Context as TaskContext, Poll, Waker},
 };
 
-use actor_wire::{lock, now};
+use actor_wire::now;
 
 use super::{
     ActorCell,
     running_job::{Interruption, RunningJob},
 };
 use crate::{
-    ActorSystem, CancelToken, Measured, MethodInfo,
-    call::{deadline::Expiry, frame::MethodKind, result_to::Delivering},
+    ActorSystem, CancelToken, Measured, Outcome,
+    call::{
+        abandoned::{CallerWatch, IfHanging, MethodEnding},
+        frame::MethodKind,
+        result_to::Delivering,
+    },
     scheduler::next_task::begin_long_method,
 };
 
@@ -24,7 +27,7 @@ pub(super) struct PendingJob<S: ActorSystem> {
     pub(super) job: RunningJob,
     /// `None` once the job only has to be [ended](RunningJob::end).
     future: Option<Delivering<S>>,
-    expiry: Expiry,
+    watch: CallerWatch,
     /// Set if this run is measured for the estimate of its method, so that each of its polls is timed.
     measured: Option<Measured>,
 }
@@ -37,14 +40,14 @@ impl<S: ActorSystem> PendingJob<S> {
             // A hook has no estimate, and so never proves short.
             None => Some(Measured::Always),
         };
-        Self { cell, job, future: Some(future), expiry: Expiry::Unset, measured }
+        Self { cell, job, future: Some(future), watch: CallerWatch::default(), measured }
     }
 
     /// Has `task` woken if the job is interrupted. The method has just had its first poll, with the same waker.
     #[inline]
     pub(super) fn wait_on_task(&mut self, task: &Waker) {
         let cx = &mut TaskContext::from_waker(task);
-        if interruption(&self.cell, &self.job, &mut self.expiry, cx).is_some() {
+        if interruption(&self.cell, &self.job, &mut self.watch, cx).is_some() {
             // The next poll finds the same reason, before it polls the method.
             task.wake_by_ref();
         }
@@ -86,11 +89,11 @@ impl<S: ActorSystem> PendingJob<S> {
     /// happened: the deadline has a timer, the actor stops, or the call is cancelled.
     #[inline]
     fn poll_method(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
-        let Self { cell, job, future, expiry, .. } = self;
+        let Self { cell, job, future, watch, .. } = self;
         let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
         let may_be_cut =
-            expiry.has_timer() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
-        let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| interruption(cell, job, expiry, cx);
+            watch.expiry.has_timer() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
+        let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| interruption(cell, job, watch, cx);
         job.poll(&cell.system, Some(&**cell), future, may_be_cut, cut, cx)
     }
 
@@ -114,7 +117,7 @@ impl<S: ActorSystem> Drop for PendingJob<S> {
 fn interruption<S: ActorSystem>(
     cell: &ActorCell<S>,
     job: &RunningJob,
-    expiry: &mut Expiry,
+    watch: &mut CallerWatch,
     cx: &mut TaskContext<'_>,
 ) -> Option<Interruption> {
     // For methods that run side by side, their set or their server's front checks this once.
@@ -123,30 +126,21 @@ fn interruption<S: ActorSystem>(
     }
     let call = job.call.as_ref()?;
     let method = job.frame.method?;
-    let completes = cell.completes_method(method);
-    let completes_by_default = call.is_local || call.cancel.is_none();
-    if completes.unwrap_or(completes_by_default) {
+    match cell.ending_of(method) {
+        MethodEnding::Complete => return None,
+        // The choice of an actor or a node is about the delegated reply.
+        MethodEnding::Cancellable if method.is_delegating() && !method.is_cancellable() => return None,
+        MethodEnding::Cancellable => return Interruption::of_caller(call, &mut watch.expiry, &cell.system, cx),
+        MethodEnding::Default => {}
+    }
+    if !call.has_remote_caller {
         return None;
     }
-    let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
-    // Warn only if the user has not chosen what happens when a caller gives up.
-    if completes.is_none() && method.is_exclusive() && !job.frame.is_on_clone {
-        warn_of_cut(&cell.system, method);
+    let cancel = call.cancel.as_ref()?;
+    if watch.poll_caller(cancel, call.header.times_to_reply().deadline, &cell.system, cx).is_pending() {
+        return None;
     }
-    Some(interruption)
-}
-
-/// Warns that a `&mut self` method was cancelled half-way, once for each method.
-#[cold]
-fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
-    static WITHOUT_STATISTICS: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());
-    let warned = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.cut_methods);
-    if lock(warned).insert(method.hash()) {
-        tracing::warn!(
-            target: "distributed_actor",
-            "`{}` takes `&mut self`, and was cut short at an await because its caller gave up, so its actor may be half \
-             changed; mark it `#[distributed(complete)]` to let it finish, or `#[distributed(cancellable)]` to allow this",
-            method.name()
-        );
-    }
+    let if_hanging = if method.is_exclusive() { IfHanging::Warn } else { IfHanging::Drop };
+    let is_over = watch.poll_limit(cancel, method, if_hanging, &cell.system, cx).is_ready();
+    if is_over { Some(Interruption::GivenUp(call.header.given_up(Outcome::Unknown))) } else { None }
 }

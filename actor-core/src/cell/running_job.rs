@@ -12,7 +12,12 @@ use std::{
 use actor_wire::{Instant, now};
 use tracing::Span;
 
-use super::{ActorCell, JobEnd, JobHead, input_calls::pause_if_unreferenced, mailbox::LongRun, overload::is_late};
+use super::{
+    ActorCell, JobEnd, JobHead,
+    input_calls::pause_if_unreferenced,
+    mailbox::LongRun,
+    overload::{Approach, is_late},
+};
 use crate::{
     ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError,
     call::{
@@ -182,6 +187,9 @@ impl RunningJob {
         if let Some(header) = &self.frame.header
             && (!header.is_bare() || (method.uses_context() && (header.deadline.is_some() || header.parent.is_some())))
         {
+            if let Some(approach) = header.rare.as_ref().and_then(|rare| rare.approach.as_ref()) {
+                Approach::<S>::note_begin(approach);
+            }
             self.frame.open(cell);
         }
         if measured.is_some() || cell.system.settings().wants_spans() {
@@ -514,6 +522,9 @@ impl RunningJob {
         };
         if record.has_waited && elapsed > cell.system.settings().inline_time_max {
             note_long_wait();
+            if let Some(scope) = self.frame.scope() {
+                cell.check_overrun(scope, elapsed);
+            }
         }
         if let Some(statistics) = cell.system.statistics() {
             statistics.method_took(method, elapsed, measured);
@@ -553,11 +564,12 @@ fn is_wanted<S: ActorSystem>(
     now: Option<Instant>,
     is_late: bool,
 ) -> Result<(), Option<SystemError>> {
-    let is_overdue = is_late && call.header.deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now);
+    let is_overdue =
+        is_late && call.header.times_to_begin().deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now);
     // A post is sent until it has run. If it expired, it would only lose its place in the queue.
     if is_overdue && !call.once.as_ref().is_some_and(|once| once.is_post) {
         cell.end_before_turn(call);
-        return Err(Some(call.header.deadline_passed(Outcome::NotExecuted)));
+        return Err(Some(call.header.times_to_begin().deadline_passed(Outcome::NotExecuted)));
     }
     if call.cancel.as_ref().is_some_and(CancelToken::is_cancelled) {
         return Err(Some(call.header.given_up(Outcome::NotExecuted)));

@@ -4,7 +4,7 @@ use std::{
     any::Any,
     fmt,
     future::poll_fn,
-    pin::Pin,
+    pin::{Pin, pin},
     sync::Arc,
     task::{Context as TaskContext, Poll, Waker},
     time::{Duration, SystemTime},
@@ -24,6 +24,7 @@ use crate::{
         self, CallOptions, CallStage,
         any_call::{AnyCall, MethodFacts, TypedCall},
         enqueue::EnqueueMode,
+        frame::{note_effect, with_open_scope},
         header::Header,
         local_only::check_encodable,
         once::{self, OnceTicket},
@@ -35,6 +36,7 @@ use crate::{
         result_to::Receiver,
         target::Callee,
     },
+    cell::ActorCell,
     system::{
         any_result::{AnyResult, ResultSlot},
         encoding::record_with,
@@ -251,8 +253,27 @@ impl<M: Method<A>, A: ?Sized + Callable> Repeatable<A::System> for Repeated<'_, 
     }
 }
 
-/// Repeats a call until its method has returned. The result is then in the call.
+/// Repeats a call, and lets the running method know whether it may have run.
 async fn repeat_untyped<S: ActorSystem>(
+    repeated: &mut dyn Repeatable<S>,
+    method: &'static MethodFacts,
+    callee: Callee<'_, S>,
+    options: CallOptions,
+    by: Option<Repeat>,
+) -> Result<(), S::Error> {
+    let mut repeating = pin!(repeat_until_returned(repeated, method, callee, options, by));
+    // The call must not count as the method's work while its own deadline is decided.
+    let first = poll_fn(|cx| Poll::Ready(repeating.as_mut().poll(cx))).await;
+    note_effect();
+    let ended = if let Poll::Ready(ended) = first { ended } else { repeating.await };
+    if ended.as_ref().is_err_and(|error| error.outcome() == Outcome::NotExecuted) {
+        with_open_scope(|scope| scope.nested_calls().remove_effect());
+    }
+    ended
+}
+
+/// Repeats a call until its method has returned. The result is then in the call.
+async fn repeat_until_returned<S: ActorSystem>(
     repeated: &mut dyn Repeatable<S>,
     method: &'static MethodFacts,
     callee: Callee<'_, S>,
@@ -263,13 +284,13 @@ async fn repeat_untyped<S: ActorSystem>(
     let info = method.info();
     check_encodable(info, "`exactly_once` encodes the arguments to repeat the call")?;
     options.default_to(info);
-    let header = match callee.local() {
+    let mut header = match callee.local() {
         Some(actor) => options.open_local(actor, info, method.parameters)?,
         None => {
             if method.parameters.can_hold_stream(info) {
                 options.allow_for_stream(system.settings());
             }
-            options.open(system)?
+            options.open_elsewhere(system, info)?
         }
     };
     let mut deadline = header.end();
@@ -291,15 +312,16 @@ async fn repeat_untyped<S: ActorSystem>(
         if first_run.is_some_and(|first| calendar_distance(first, on_calendar) > REPEAT_TIME_MAX) {
             return Err(SystemError::Deadline { after: REPEAT_TIME_MAX, outcome: Outcome::Unknown }.into());
         }
-        let ended = if callee.local().is_some() {
-            call_here(repeated, method, system, pending.id(), header.clone()).await
+        let ended = if let Some(actor) = callee.local() {
+            call_here(repeated, method, actor, pending.id(), header.clone()).await
         } else {
             let call = repeated.call();
             let encoder = record_with(system, id, info, &mut |encoder| call.record(encoder))?;
             let mut attempt = header.clone();
             attempt.with_rare(|rare| rare.once = Some(pending.id()));
             callee.add_options(&mut attempt);
-            let mut reply = limit_call(system, header.timeout, call.send(system, id, encoder, attempt, Waker::noop()));
+            let timeout = header.times_to_reply().timeout;
+            let mut reply = limit_call(system, timeout, call.send(system, id, encoder, attempt, Waker::noop()));
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
         let Err(error) = ended else {
@@ -311,7 +333,9 @@ async fn repeat_untyped<S: ActorSystem>(
         let error = counted(callee, info, error);
         if first_run.is_none() && error.outcome() != Outcome::NotExecuted {
             first_run = Some(on_calendar);
-            deadline = deadline.min(begun + REPEAT_TIME_MAX);
+            // The call may have begun, so it has its own timeout to find out.
+            header = Header { parent: header.parent.take(), rare: header.rare.take(), ..header.times_to_reply() };
+            deadline = header.end().min(begun + REPEAT_TIME_MAX);
         }
         let may_have_run = first_run.is_some();
         let known = (&error as &dyn Any).downcast_ref::<SystemError>();
@@ -413,12 +437,14 @@ fn is_transient<F: SystemFailure>(error: &F) -> bool {
 async fn call_here<S: ActorSystem>(
     repeated: &mut dyn Repeatable<S>,
     method: &'static MethodFacts,
-    system: &S,
+    actor: &ActorCell<S>,
     id: OnceId,
     header: Header,
 ) -> Result<(), S::Error> {
-    let deadline = header.end();
-    let timeout = header.timeout;
+    let system = &actor.system;
+    let times = header.times_to_reply();
+    let deadline = times.end();
+    let timeout = times.timeout;
     let cell = Arc::new(ReplyCell::<Bytes, Never, SystemError>::new());
     let reply_to = cell.clone();
     let once = OnceReply::new(id, move |result| reply_to.fill(result.map_err(CallError::System)));
@@ -427,7 +453,11 @@ async fn call_here<S: ActorSystem>(
     parts.once = Some(once.clone());
     parts.may_be_shed = !method.info().is_urgent();
     parts.arrived = Some(now());
+    let watch = actor.deadline_watch(&mut parts);
     repeated.enqueue_copy(once.clone(), parts)?;
+    if let Some(watch) = watch {
+        watch.start(system, None);
+    }
     let mut expiry = system.sleep_until(deadline);
     let result = poll_fn(|cx| match cell.poll(cx.waker()) {
         Poll::Ready(result) => Poll::Ready(result),

@@ -10,7 +10,8 @@ use crate::{
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
     call::{
-        deadline::Expiry, header::Header, parts::CallParts, peer_answer::PanicPolicy, scope::Named, spans::callee_span,
+        abandoned::MethodEnding, deadline::Expiry, header::Header, parts::CallParts, peer_answer::PanicPolicy,
+        scope::Named, spans::callee_span,
     },
     cell::running_job::{Interruption, RunningJob},
     scheduler::{
@@ -293,7 +294,8 @@ impl ConstructorCall {
             return Err(header.deadline_passed(Outcome::NotExecuted));
         }
         let actor = Arc::new(FutureActor(id.clone()));
-        let scope = CallScope::enter_method(system.mint_call_id(), actor, self.name, header.clone());
+        let scope =
+            CallScope::enter_method(system.mint_call_id(), actor, self.name, header.clone(), MethodEnding::Cancellable);
         Ok(RunningJob::of_constructor(scope, span))
     }
 

@@ -133,7 +133,7 @@ impl<A: ?Sized + Callable> Context<A> {
         self.peer().and_then(Peer::value).or_else(|| self.system.settings().provided())
     }
 
-    /// Returns the deadline of the running call. Calls made by the method inherit it.
+    /// Returns the deadline of the running call. Calls made by the method have to begin by then, and may outlast it.
     ///
     /// In a web page, where the clock of `std` panics, this is an `Instant` of the crate `web-time`.
     ///

@@ -11,7 +11,7 @@ mod table;
 mod thread;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     fmt,
     sync::{
         Mutex, OnceLock,
@@ -37,7 +37,7 @@ use self::{
     table::{CounterTable, MethodCounters},
     thread::THREADS_MAX,
 };
-use crate::{ExitReason, MethodInfo, NodeId, SystemError, cell::overload::Overloads};
+use crate::{ExitReason, MethodInfo, NodeId, SystemError, call::abandoned::AbandonedCalls, cell::overload::Overloads};
 use actor_wire::{IN_PAGE, Instant, lock, now, try_lock};
 
 /// How long errors of methods are recorded after a tool has asked for them.
@@ -66,8 +66,7 @@ pub struct Statistics {
     pub(crate) overloads: Overloads,
     /// Replies whose callers had given up.
     late_replies: AtomicU64,
-    /// The hashes of the methods that were cut short without having chosen that.
-    pub(crate) cut_methods: Mutex<BTreeSet<u64>>,
+    pub(crate) abandoned: AbandonedCalls,
     begun: Instant,
     /// Milliseconds after `begun` until which errors of methods are recorded.
     watched_until: AtomicU64,
@@ -423,7 +422,7 @@ impl Default for Statistics {
             supervisors: Supervisors::default(),
             overloads: Overloads::default(),
             late_replies: AtomicU64::new(0),
-            cut_methods: Mutex::default(),
+            abandoned: AbandonedCalls::default(),
             begun: now(),
             watched_until: AtomicU64::new(0),
         }

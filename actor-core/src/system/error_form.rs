@@ -8,7 +8,7 @@
 
 use std::{error::Error, fmt::Display, io, marker::PhantomData};
 
-use actor_wire::system_error;
+use actor_wire::{as_returned, system_error};
 use bytes::Bytes;
 
 use super::assertions::Carried;
@@ -382,7 +382,9 @@ converted!(IO WRAPPER BOXED ERROR DISPLAY NESTED NESTED_NEVER NESTED_IO NESTED_W
 fn map_reply<T: 'static, U: 'static>(reply: Delegated<T>, map: fn(T) -> U) -> Delegated<U> {
     Delegated(match reply.0 {
         ReplySource::Ready(reply) => ReplySource::Ready(map(reply)),
-        ReplySource::Later(reply) => ReplySource::Later(Box::pin(async move { reply.await.map(map) })),
+        ReplySource::Later { reply, is_cancellable } => {
+            ReplySource::Later { reply: Box::pin(async move { reply.await.map(map) }), is_cancellable }
+        }
     })
 }
 
@@ -399,7 +401,11 @@ where
     type Error = E::Received;
 
     fn split(declared: Self::Declared) -> Self::Declared {
-        declared
+        match declared {
+            // Only in this form does a part of the error keep a type of the user's.
+            Err(error) if FORM == NESTED => Err(E::received(as_returned::<Q, _>(E::sent(error)))),
+            declared => declared,
+        }
     }
 
     fn join(result: Self::Declared) -> Self::Declared {

@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use crate::{
     Arguments, CodecError, DecodeContext, InvocationDecoder, InvocationEncoder, Never, Reply, ResultHandler, Schema,
+    SystemError,
 };
 
 /// An argument, a value or an error of such a method.
@@ -94,7 +95,10 @@ impl<Q, T: Send + 'static, E: Send + 'static> Reply<Q> for LocalReply<Result<T, 
     type Value = T;
     type Error = E;
 
-    fn split(declared: Result<T, E>) -> Result<T, E> {
+    fn split(mut declared: Result<T, E>) -> Result<T, E> {
+        if let Err(error) = &mut declared {
+            SystemError::convert_returned(error);
+        }
         declared
     }
 

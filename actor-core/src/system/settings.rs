@@ -46,7 +46,7 @@ pub struct Settings {
     /// `false` if no method ever runs on its caller's task. Default: `true`.
     pub run_on_callers: bool,
     /// What happens to a method whose caller gives up, unless the method or its actor chooses: `Some(true)` for
-    /// `complete`, and `Some(false)` for `cancellable`. Default: `None`, with which only callers on other nodes cancel it.
+    /// `complete`, and `Some(false)` for `cancellable`. Default: `None`, with which it runs on, unless it hangs.
     pub completes: Option<bool>,
     /// Limits how long a method under `#[on_start]` or `#[on_stop]` may take. Default: 10 s.
     ///
@@ -68,6 +68,11 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Returns for how long a method may go on after its caller's time, to finish or undo its work.
+    pub(crate) fn time_to_finish(&self) -> Duration {
+        self.call_timeout.saturating_mul(3)
+    }
+
     /// Returns the default settings as a static reference.
     #[must_use]
     pub fn default_ref() -> &'static Self {

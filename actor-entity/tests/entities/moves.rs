@@ -305,7 +305,7 @@ struct Sleeper;
 
 #[distributed_actor]
 impl Sleeper {
-    #[distributed]
+    #[distributed(cancellable)]
     async fn rest(&self, time: Duration) {
         sleep(time).await;
     }

@@ -4,7 +4,6 @@ use std::any::type_name;
 
 use actor_core::{Outcome, Schema, Shape, SystemError};
 use actor_transport::__private::text_for_stranger;
-use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::catalog::error_status::ErrorStatus;
@@ -55,7 +54,7 @@ fn is_system_error(schema: &Schema, at: u32) -> bool {
 /// Returns `true` for an `Opaque` error that was a retryable one before a method passed it on.
 pub(crate) fn was_unavailable(error: &SystemError) -> bool {
     let SystemError::Opaque { text } = error else { return false };
-    UNAVAILABLE.iter().any(|start| text.starts_with(start)) || text.ends_with("its actors are gone")
+    UNAVAILABLE.iter().any(|start| text.starts_with(start)) || text.contains("its actors are gone")
 }
 
 /// The status for a method that has failed because a call of its own has: 504 after a deadline, 503 if the other actor

@@ -89,7 +89,7 @@ impl Shop {
         sum
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     async fn wait(&self) {
         std::future::pending::<()>().await;
     }

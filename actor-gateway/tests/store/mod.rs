@@ -13,6 +13,7 @@ pub(crate) trait Store {
     async fn watch(&mut self, name: String) -> Streaming<u64>;
     async fn upload(&mut self, chunks: Streaming<Bytes>) -> u64;
     async fn chat(&mut self, lines: Streaming<String>) -> Streaming<String>;
+    #[distributed(cancellable)]
     async fn wait(&mut self);
 }
 

@@ -66,20 +66,18 @@ fn of_instance(
     };
     let signature = format!("({}) -> {result}", types.join(", "));
     let docs = docs(&method.attributes);
-    // A call goes on after a method that delegates its reply has returned, so it counts as async. Cancelling it ends
-    // the wait for the reply, and not the method.
+    // A call goes on after a method that delegates its reply has returned, so it counts as async.
     let is_async = method.asynchronous.is_some() || method.delegates;
     // The method's own option comes first, then that of its impl, and then that of the actor's own impl. Constructors
     // inherit none.
     let of_block = if method.options.spawn { None } else { actor.options.cancellation.as_ref() };
     let chosen = method.options.cancellation.as_ref().or(of_block).map(|choice| choice.completes);
-    let delegates = method.delegates;
     let is_urgent = method.options.urgent;
     let follows_own_impl = chosen.is_none() && actor.options.extend.is_some() && !method.options.spawn;
     let completes = if follows_own_impl {
-        quote!(match __OWN_IMPL.completes { ::core::option::Option::Some(__it) => __it, _ => #delegates })
+        quote!(::core::matches!(__OWN_IMPL.completes, ::core::option::Option::Some(true)))
     } else {
-        chosen.unwrap_or(delegates).to_token_stream()
+        (chosen == Some(true)).to_token_stream()
     };
     let cancellable = if follows_own_impl {
         quote!(.cancellable_if(::core::matches!(__OWN_IMPL.completes, ::core::option::Option::Some(false))))
@@ -92,6 +90,7 @@ fn of_instance(
     let constructs = method.options.spawn;
     let is_exclusive = matches!(method.receiver, SelfParameter::Exclusive);
     let of_protocol = actor.is_protocol;
+    let delegating = if method.delegates { quote!(.delegating()) } else { TokenStream::new() };
     let local = if method.options.local { quote!(.local()) } else { TokenStream::new() };
     let idempotent = if method.options.idempotent { quote!(.idempotent()) } else { TokenStream::new() };
     let timeout = method.options.timeout.as_ref().map(|timeout| {
@@ -123,7 +122,7 @@ fn of_instance(
             is_exclusive: #is_exclusive,
             of_protocol: #of_protocol,
             position: #position,
-        }) #cancellable #local #idempotent #timeout #listed;
+        }) #cancellable #delegating #local #idempotent #timeout #listed;
 
         #registration
     }

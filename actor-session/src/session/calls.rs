@@ -76,7 +76,7 @@ impl Session {
             && let cost = self.requests_out.cost(cost_length(call, payload))
             && self.requests_out.take(cost)
         {
-            let key = self.calls.insert(deadline, call.timeout, recipient, CallState::Begun { slot });
+            let key = self.calls.insert(deadline, call, recipient, CallState::Begun { slot });
             let claim = Claim { instance: call.instance, cost };
             if let Some(id) = self.flights.take(FlightStage::Sent, key, claim) {
                 let method = self.method_index(None, &call.method);
@@ -340,7 +340,7 @@ impl Session {
     ) -> CallKey {
         self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
         let expires = pending.deadline.unwrap_or(call.deadline);
-        let key = self.calls.insert(expires, call.timeout, recipient, CallState::Waiting(Box::new(pending)));
+        let key = self.calls.insert(expires, call, recipient, CallState::Waiting(Box::new(pending)));
         self.waiting.push_back(key);
         self.begin_waiting(now);
         self.note_wait(now, key);

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use actor_wire::{Instant, Outcome, SystemError, later};
 
-use super::Session;
+use super::{Session, keep_earlier};
 use crate::{
-    assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, keepalive::Keepalive, request::CallState,
+    assembly::Assembly, close::CloseReason, event::CallKey, flights::FlightStage, frame::Frame, keepalive::Keepalive,
+    request::CallState,
 };
 
 /// If the owner is later than this, it has not been running.
@@ -74,7 +75,7 @@ impl Session {
     /// Ends calls whose deadline has passed, and pings a silent peer.
     ///
     /// If the peer has not received the whole call, it fails as `NotExecuted` and nothing more of it is sent. Otherwise
-    /// its outcome is unknown, and the peer is told to cancel it. A reply that its caller has not taken by the deadline
+    /// its outcome is unknown, and the peer is told to cancel it, once its overtime has passed, too. A reply that its caller has not taken by the deadline
     /// is dropped, so that it does not hold up others.
     ///
     /// # Errors
@@ -118,8 +119,9 @@ impl Session {
     #[doc(hidden)]
     pub fn end_overdue_calls(&mut self, now: Instant) {
         if self.deadline_next.is_some_and(|deadline| deadline <= now) {
-            let (overdue, next) = self.calls.overdue(now);
+            let (mut overdue, next) = self.calls.overdue(now);
             self.deadline_next = next;
+            overdue.retain(|key| !self.goes_on_in_overtime(*key));
             self.check_batch(now, &overdue);
             for key in overdue {
                 self.end_overdue(key);
@@ -176,6 +178,25 @@ impl Session {
         if let Some(keepalive) = &mut self.keepalive {
             keepalive.heard(now);
         }
+    }
+
+    /// Lets an overdue call go on if it has an overtime, and the peer may have begun it. Returns `true` then.
+    fn goes_on_in_overtime(&mut self, key: CallKey) -> bool {
+        let Some(entry) = self.calls.get_mut(key) else { return false };
+        let is_sent = match entry.state {
+            CallState::Begun { slot } => {
+                self.flights.get_mut(slot).is_some_and(|flight| flight.stage == FlightStage::Sent)
+            }
+            CallState::Answered { .. } => true,
+            CallState::Waiting(_) | CallState::Free { .. } => false,
+        };
+        if entry.overtime.ms == 0 || !(is_sent || entry.overtime.is_follow_up) {
+            return false;
+        }
+        if let Some(deadline) = self.calls.begin_overtime(key) {
+            keep_earlier(&mut self.deadline_next, deadline);
+        }
+        true
     }
 
     /// Fails a call with `Deadline`, and frees what it holds. It counts as not executed unless all of it was sent.

@@ -258,7 +258,15 @@ fn move_bytes(
 }
 
 pub(super) fn outgoing(now: Instant, instance: u64) -> OutgoingCall<'static> {
-    OutgoingCall { instance, method: METHOD, deadline: now + TIMEOUT, timeout: TIMEOUT, trace: None, chain: &[] }
+    OutgoingCall {
+        instance,
+        method: METHOD,
+        deadline: now + TIMEOUT,
+        timeout: TIMEOUT,
+        overtime_ms: 0,
+        trace: None,
+        chain: &[],
+    }
 }
 
 /// Returns a message of this length. Long byte strings are linked in without copying, as the codec does.

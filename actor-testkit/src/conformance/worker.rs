@@ -136,7 +136,7 @@ impl Worker {
     }
 
     /// Waits until the test lets it finish.
-    #[distributed]
+    #[distributed(cancellable)]
     pub async fn wait(&mut self, number: u64) -> u64 {
         let mut waiting = WaitGuard { given_up: Some(self.control.given_up.clone()) };
         self.control.begun.fetch_add(1, Ordering::SeqCst);

@@ -63,7 +63,7 @@ pub async fn a_remote_method_is_given_up_at_its_deadline<T: SystemUnderTest>(sub
     let proxy = seen_from::<T>(&far, &actor);
     // On a busy machine the call may not have begun by then.
     while poll_once(&mut pin!(control.entered())).await.is_none() {
-        failure::<T, _, _>(proxy.wait().timeout(SHORT).await);
+        failure::<T, _, _>(proxy.wait_while_wanted().timeout(SHORT).await);
     }
     timeout(SOON, control.given_up()).await.expect("it is given up");
     assert_eq!(proxy.add(1).await.unwrap(), 1);
@@ -84,7 +84,7 @@ pub async fn a_dropped_remote_call_is_cancelled<T: SystemUnderTest>(subject: T) 
     let (near, far) = subject.pair().await;
     let (actor, control) = probe::<T>(&near);
     let proxy = seen_from::<T>(&far, &actor);
-    let mut call = Box::pin(proxy.wait().timeout(Duration::from_secs(3000)).into_future());
+    let mut call = Box::pin(proxy.wait_while_wanted().timeout(Duration::from_secs(3000)).into_future());
     assert!(poll_once(&mut call).await.is_none());
     control.entered().await;
     drop(call);
@@ -106,6 +106,19 @@ pub async fn a_method_that_completes_runs_on_in_any_case<T: SystemUnderTest>(sub
     failure::<T, _, _>(proxy.wait_in_any_case().timeout(SHORT).await);
     control.open();
     assert_eq!(actor.add(0).await.unwrap(), 2);
+
+    // So does a method without the option.
+    let (actor, control) = probe::<T>(&near);
+    let proxy = seen_from::<T>(&far, &actor);
+    let mut call = Box::pin(proxy.wait().into_future());
+    assert!(poll_once(&mut call).await.is_none());
+    control.entered().await;
+    drop(call);
+    // A later call is answered, so the other system knows by now that the caller has left.
+    let (other, _control) = probe::<T>(&near);
+    seen_from::<T>(&far, &other).nothing().await.unwrap();
+    control.open();
+    assert_eq!(actor.add(0).await.unwrap(), 1);
 }
 
 pub async fn a_deadline_bounds_the_calls_that_the_method_makes<T: SystemUnderTest>(subject: T) {

@@ -154,6 +154,11 @@ impl<S: ActorSystem> ProbeActor<S> {
         self.count
     }
 
+    #[distributed(cancellable)]
+    pub async fn wait_while_wanted(&mut self) -> u64 {
+        self.wait().await
+    }
+
     #[distributed(complete)]
     pub async fn wait_in_any_case(&mut self) -> u64 {
         self.wait().await

@@ -351,8 +351,9 @@ fn deliver<Q: 'static>(
         return Err(SystemError::BadArguments { method: method.name().into(), why });
     }
     system.observe(|| Observed::Sent { target: *target, method: method.name(), length: body.len() });
-    let mut incoming = IncomingCall::new(call.timeout);
-    incoming.deadline = incoming.deadline.map(|_| call.deadline);
+    let mut incoming = IncomingCall::new(call.time_to_begin());
+    let overtime = call.timeout - incoming.timeout;
+    incoming.deadline = incoming.deadline.and(call.deadline.checked_sub(overtime));
     // Converted to the form that is sent over a wire, and back.
     incoming.parent = call.parent.as_ref().and_then(|parent| CallScope::from_links(parent.to_links(), None));
     incoming.trace = call.trace;

@@ -346,10 +346,11 @@ impl NodeBuilder {
         self
     }
 
-    /// Lets all methods of this node's actors run to their end, even if their callers give up.
+    /// Lets all methods of this node's actors run to their end, however long that takes.
     ///
-    /// A method or actor that is marked `cancellable` keeps its own choice. By default, callers on other nodes cancel a
-    /// method, and callers on this node do not.
+    /// By default, a `&self` method is dropped if it still runs three [`call_timeout`](Self::call_timeout)s after its remote caller
+    /// has left, and a shutdown cancels the calls of peers after its drain time. This turns both off. A method or actor that is
+    /// marked `cancellable` keeps its own choice.
     #[must_use]
     pub fn complete(mut self) -> Self {
         self.node.settings.completes = Some(true);

@@ -223,7 +223,7 @@ impl Inner {
                 // The calls that wait for a stored actor follow it to its next node.
                 let actor = self.actors.get(instance).filter(|actor| !actor.is_stored());
                 if actor.is_some_and(|actor| actor.has_on_stop() || actor.is_supervised()) {
-                    link.cancel(call);
+                    link.abort_call(call);
                 }
             }
         }

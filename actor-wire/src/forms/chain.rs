@@ -39,7 +39,7 @@ pub struct ChainLink {
 
 /// Returns the bytes of a chain. `parent` has the links of the calls and of their metadata.
 #[must_use]
-pub fn encode_chain(mut parent: Option<Vec<ChainLink>>, rare: &RareFields) -> Vec<u8> {
+pub fn encode_chain(mut parent: Option<Vec<ChainLink>>, rare: &RareFields, is_follow_up: bool) -> Vec<u8> {
     let mut add = |link| parent.get_or_insert_default().push(link);
     if rare.is_live {
         add(link(0, String::new(), LIVE.into()));
@@ -50,7 +50,7 @@ pub fn encode_chain(mut parent: Option<Vec<ChainLink>>, rare: &RareFields) -> Ve
     if rare.is_json {
         add(link(0, String::new(), JSON.into()));
     }
-    let mark = if rare.is_follow_up { FOLLOW_UP } else { &[] };
+    let mark = if is_follow_up { FOLLOW_UP } else { &[] };
     let front = match &rare.credential {
         Some(credential) => {
             let secret = credential.reveal().as_bytes();
@@ -73,11 +73,17 @@ pub fn decode_chain(chain: &[u8], rare: &mut RareFields) -> Result<Vec<ChainLink
     let (credential, links) = split_credential(chain);
     let mut links: Vec<ChainLink> = if links.is_empty() { Vec::new() } else { Postcard::read_own(links)? };
     rare.credential = credential.and_then(|secret| str::from_utf8(secret).ok()).map(Credential::new);
-    rare.is_follow_up = chain.starts_with(FOLLOW_UP);
     rare.is_json = links.pop_if(|link| link.method == JSON).is_some();
     rare.once = OnceId::take_from(&mut links);
     rare.is_live = links.pop_if(|link| link.method == LIVE).is_some();
     Ok(links)
+}
+
+/// Returns `true` if a chain has the mark of a follow-up.
+#[inline]
+#[must_use]
+pub fn is_follow_up(chain: &[u8]) -> bool {
+    chain.starts_with(FOLLOW_UP)
 }
 
 /// Returns `true` if a chain begins with a credential.
@@ -175,7 +181,7 @@ mod tests {
         let rare =
             RareFields { credential: Some(Credential::new("key")), once, is_json: true, ..RareFields::default() };
         let links = b"\x04\x07\x01a\x01m\x00\x05north\x0fmetadata tenant\x03\x035 4\x0cexactly once\x00\x00\x04json";
-        let chain = encode_chain(Some(calls()), &rare);
+        let chain = encode_chain(Some(calls()), &rare, false);
         assert_eq!(chain, [&b"\x00\x03\x00key"[..], links].concat());
     }
 
@@ -185,17 +191,16 @@ mod tests {
             let written = RareFields {
                 is_json: bits & 1 != 0,
                 is_live: bits & 8 != 0,
-                is_follow_up: bits & 16 != 0,
                 once: (bits & 2 != 0).then_some(OnceId { caller: 1, number: 2, oldest: 1 }),
                 credential: [None, Some(""), Some(&*"\0".repeat(300))][bits / 32].map(Credential::new),
                 ..RareFields::default()
             };
             let parent = (bits & 4 != 0).then(calls);
-            let chain = encode_chain(parent.clone(), &written);
+            let chain = encode_chain(parent.clone(), &written, bits & 16 != 0);
             let mut read = RareFields::default();
             assert_eq!(decode_chain(&chain, &mut read).unwrap(), parent.unwrap_or_default());
             assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 32, bits == 0));
-            assert_eq!(read, written);
+            assert_eq!((read, is_follow_up(&chain)), (written, bits & 16 != 0));
         }
     }
 

@@ -98,7 +98,7 @@ fn calling_session() -> (Session, CallKey) {
 fn call() -> OutgoingCall<'static> {
     let method = MethodKey { hash: 1, name: "a::B::c", signature: "", structure: 0 };
     let timeout = Duration::from_secs(10);
-    OutgoingCall { instance: 1, method, deadline: now() + timeout, timeout, trace: None, chain: &[] }
+    OutgoingCall { instance: 1, method, deadline: now() + timeout, timeout, overtime_ms: 0, trace: None, chain: &[] }
 }
 
 /// Returns a compressed message, and the frames of each kind of message.

@@ -130,8 +130,15 @@ impl Peer {
         let name = format!("distributed_actor::Node::{operation}");
         let method = MethodKey { hash: MethodInfo::hash_of(&name), name: &name, signature: "", structure: 0 };
         let now = Instant::now();
-        let call =
-            OutgoingCall { instance: 0, method, deadline: now + TIMEOUT, timeout: TIMEOUT, trace: None, chain: &[] };
+        let call = OutgoingCall {
+            instance: 0,
+            method,
+            deadline: now + TIMEOUT,
+            timeout: TIMEOUT,
+            overtime_ms: 0,
+            trace: None,
+            chain: &[],
+        };
         let key = self.session.call(now, &call, buffer_of(body))?;
         loop {
             self.exchange().await;

@@ -540,7 +540,15 @@ fn outgoing(now: Instant, timeout: Duration, number: u64, how: u8) -> OutgoingCa
         MethodKey { hash: u64::from(how % 4), name: NAMES[usize::from(how % 4)], signature: "()", structure: 0 };
     let trace = number.is_multiple_of(3).then_some([1; 25]);
     let chain: &[u8] = if number.is_multiple_of(5) { &[1, 2, 3] } else { &[] };
-    OutgoingCall { instance: u64::from(how / 4 % 4), method, deadline: now + timeout, timeout, trace, chain }
+    OutgoingCall {
+        instance: u64::from(how / 4 % 4),
+        method,
+        deadline: now + timeout,
+        timeout,
+        overtime_ms: 0,
+        trace,
+        chain,
+    }
 }
 
 /// Returns the number, followed by enough bytes for zero to six chunks.

@@ -147,7 +147,7 @@ impl World {
         let method = MethodKey { hash: u64::from(how % 4), name: "method", signature: "", structure: 0 };
         let timeout = Duration::from_millis(u64::from(how) * 10);
         let deadline = self.now + timeout;
-        let call = OutgoingCall { instance: 1, method, deadline, timeout, trace: None, chain: &[] };
+        let call = OutgoingCall { instance: 1, method, deadline, timeout, overtime_ms: 0, trace: None, chain: &[] };
         match how % 3 {
             0 => drop(self.session.cast(self.now, &call, body(how))),
             _ => self.calls.extend(self.session.call(self.now, &call, body(how))),

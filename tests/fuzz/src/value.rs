@@ -139,7 +139,8 @@ fn fail_with(bytes: &[u8]) -> Result<SystemError, ()> {
     session.attach(now, agreed(), false);
     let method = MethodKey { hash: 1, name: "method", signature: "", structure: 0 };
     let timeout = std::time::Duration::from_secs(1);
-    let call = OutgoingCall { instance: 1, method, deadline: now + timeout, timeout, trace: None, chain: &[] };
+    let call =
+        OutgoingCall { instance: 1, method, deadline: now + timeout, timeout, overtime_ms: 0, trace: None, chain: &[] };
     let key = session.call(now, &call, EncodeBuffer::new()).map_err(|_| ())?;
     let id = actor_transport::protocol::CallId { slot: 0, generation: 0 };
     session.receive(now, &mut framed(&Frame::Error { id, error: bytes })).map_err(|_| ())?;

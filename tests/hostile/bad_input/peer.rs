@@ -96,7 +96,15 @@ impl Peer {
         buffer.put_slice(body);
         let now = Instant::now();
         let time = Duration::from_secs(10);
-        let call = OutgoingCall { instance, method, deadline: now + time, timeout: time, trace: None, chain: &[] };
+        let call = OutgoingCall {
+            instance,
+            method,
+            deadline: now + time,
+            timeout: time,
+            overtime_ms: 0,
+            trace: None,
+            chain: &[],
+        };
         let key = self.session.call(now, &call, buffer).unwrap();
         (key, self.transmit())
     }

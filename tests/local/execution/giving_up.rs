@@ -11,7 +11,6 @@ use distributed_actor::{ActorRef, CallError, Node, NodeBuilder, SystemError};
 use tokio::time::{sleep, timeout};
 
 use super::probe::{Hooked, Log, Loose, Probe, Script, Scripted};
-use crate::isolated::isolated_in_virtual_time;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -49,11 +48,11 @@ async fn a_method_chooses_before_its_actor_and_that_before_its_node() {
         let node = network.node_with(word).await;
         let client = network.node_with(|builder| builder).await;
         let actors = (node.spawn(Probe::default()), node.spawn(Hooked::default()), node.spawn(Loose));
-        for (caller, is_local) in [(&node, true), (&client, false)] {
+        for caller in [&node, &client] {
             let probe: ActorRef<Probe> = caller.resolve(actors.0.id()).unwrap();
             let [open, whole, loose]: [ActorRef<dyn Scripted>; 3] =
                 [actors.0.id(), actors.1.id(), actors.2.id()].map(|id| caller.resolve(id).unwrap());
-            let by_default = of_node.unwrap_or(is_local);
+            let by_default = of_node.unwrap_or(true);
             assert_eq!([completes!(probe.waits), completes!(open.waits_too)], [by_default; 2], "{of_node:?}");
             assert_eq!([completes!(probe.whole), completes!(whole.waits_too)], [true; 2], "{of_node:?}");
             assert_eq!([completes!(probe.loose), completes!(loose.waits_too)], [false; 2], "{of_node:?}");
@@ -72,24 +71,6 @@ impl io::Write for Lines {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
-}
-
-#[test]
-fn a_method_that_is_cut_short_without_having_chosen_is_reported_once() {
-    isolated_in_virtual_time(async {
-        let lines = Lines::default();
-        let writer = lines.clone();
-        tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(move || writer.clone()).init();
-        let [node, client] = Network::seeded(53).nodes().await;
-        let near = node.spawn(Probe::default());
-        let far: ActorRef<Probe> = client.resolve(near.id()).unwrap();
-        assert!(completes!(near.waits) && completes!(far.whole) && !completes!(far.loose));
-        assert!(lines.0.lock().unwrap().is_empty());
-        assert!(!completes!(far.waits));
-        let text = String::from_utf8(lines.0.lock().unwrap().clone()).unwrap();
-        assert_eq!(text.lines().count(), 1, "{text}");
-        assert!(text.contains("Probe::waits") && text.contains("#[distributed(complete)]"), "{text}");
-    });
 }
 
 /// A calls B, and B calls A back after 2 s. A waits for B for this long, and then goes on for 5 s.

@@ -140,7 +140,7 @@ async fn each_pending_method_has_its_own_deadline() {
     let there = two.spawn(hub.clone());
     let actor: ActorRef<Hub> = one.resolve(there.id()).unwrap();
     for _ in 0..3 {
-        let soon = begin!(actor.wait(1).timeout(Duration::from_millis(200)));
+        let soon = begin!(actor.wait_while_wanted(1).timeout(Duration::from_millis(200)));
         let later = begin!(actor.wait(2).timeout(Duration::from_secs(2)));
         let local = begin!(there.wait(3).timeout(Duration::from_millis(300)));
         let error = system(soon.await.unwrap());
@@ -188,7 +188,7 @@ async fn a_remote_caller_that_is_dropped_cancels_its_own_call_alone() {
     let there = two.spawn(hub.clone());
     let actor: ActorRef<Hub> = one.resolve(there.id()).unwrap();
     for _ in 0..3 {
-        let calls = [begin!(actor.wait(1)), begin!(actor.wait(2)), begin!(actor.complete(3))];
+        let calls = [begin!(actor.wait_while_wanted(1)), begin!(actor.wait(2)), begin!(actor.complete(3))];
         tokio::time::sleep(Duration::from_millis(100)).await;
         assert_eq!(hub.written().await, [1, 2, 3]);
         let [dropped, kept, complete] = calls;

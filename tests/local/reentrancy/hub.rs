@@ -53,6 +53,11 @@ impl Hub {
         self.write(number);
     }
 
+    #[distributed(cancellable)]
+    pub(crate) async fn wait_while_wanted(&self, number: i32) {
+        self.wait(number).await;
+    }
+
     #[distributed]
     pub(crate) async fn note_later(&self, number: i32) {
         self.watched(tokio::task::yield_now()).await;

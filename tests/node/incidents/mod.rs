@@ -29,7 +29,7 @@ struct Desk {
 #[distributed_actor]
 impl Desk {
     /// Takes this many milliseconds.
-    #[distributed]
+    #[distributed(cancellable)]
     async fn work(&self, time: u64) {
         sleep(ms(time)).await;
     }
@@ -62,7 +62,7 @@ impl Desk {
     }
 
     /// Replies after 300 ms, in one of three ways.
-    #[distributed]
+    #[distributed(cancellable)]
     fn later(&self, end: String) -> Delegated<Result<(), String>> {
         let next = self.next.clone();
         Delegated::new(async move {

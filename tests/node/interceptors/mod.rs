@@ -69,7 +69,7 @@ impl Till {
         number
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     async fn pay_slowly(&mut self, number: u32, time: Duration) -> u32 {
         self.0.push(number);
         sleep(time).await;

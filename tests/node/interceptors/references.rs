@@ -86,7 +86,8 @@ async fn an_interceptor_stays_with_its_reference_and_does_not_travel() {
     shop.client.connect(other.server.address()).await.unwrap();
     other.server.introduce(shop.server.id(), shop.server.addresses());
     let relay: ActorRef<Till> = shop.client.resolve(other.till.id()).unwrap();
-    assert_eq!(relay.pay_into(till, 9).await, Err(CallError::Actor(unauthorized("unknown token"))));
+    let refusal = relay.pay_into(till, 9).await.unwrap_err();
+    assert!(matches!(&refusal, CallError::Actor(error) if error.to_string().contains("unknown token")), "{refusal:?}");
     assert_eq!(shop.paid.items(), [0, 1, 2, 3]);
 }
 

@@ -128,7 +128,7 @@ impl Part {
     }
 
     /// Blocks before its first await, and then waits at the gate.
-    #[distributed]
+    #[distributed(cancellable)]
     pub(super) async fn work_and_wait(&mut self, blocks: bool) {
         self.shared.latch.block_if(blocks);
         if blocks {

@@ -143,10 +143,10 @@ async fn both_nodes_log_many_calls_that_go_on_without_their_callers() {
     let [node, client] = network.nodes().await;
     node.register("server", &node.spawn_cloned(Plain::default())).unwrap();
     let server: ActorRef<dyn Service> = client.lookup(node.address(), "server").await.unwrap();
-    join_all((0..300).map(|_| server.work(10_000).timeout(SECOND))).await;
+    join_all((0..300).map(|_| server.look(10_000).timeout(SECOND))).await;
     sleep(3 * SECOND).await;
     assert_eq!(log.take(), [""; 0], "these calls end with their callers");
-    join_all((0..300).map(|_| server.finish(10_000).timeout(SECOND))).await;
+    join_all((0..300).map(|_| server.work(10_000).timeout(SECOND))).await;
     for words in [WARNING, OVER] {
         sleep(6 * SECOND).await;
         let lines = log.take();
@@ -154,5 +154,25 @@ async fn both_nodes_log_many_calls_that_go_on_without_their_callers() {
         for peer in [&node, &client] {
             assert!(lines.iter().any(|line| line.contains(&format!("node {} {words}", peer.id()))), "{lines:?}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_warning_names_the_cures_for_methods_that_wait_for_a_backend_beyond_their_deadlines() {
+    for hangs in [true, false] {
+        let (log, _guard) = Log::capture();
+        let node = Node::builder().start().await.unwrap();
+        let backend: ActorRef<dyn Service> = node.spawn_cloned(Plain::default()).into();
+        let (front, _) = Kind::Cloned.spawn(&node, 4);
+        offer(1, &[(30 * SECOND, if hangs { 50.0 } else { 1000.0 })], |number, ms| {
+            let front = front.clone();
+            let way = if hangs { vec![backend.clone()] } else { Vec::new() };
+            let ms = if hangs && number % 5 == 0 { 60_000 } else { ms };
+            async move { front.pass(way, ms).timeout(SECOND).await.map_err(|_| distributed_actor::Outcome::Unknown) }
+        })
+        .await;
+        let lines = log.take();
+        let hints = lines.iter().filter(|line| line.contains("`cancellable`") && line.contains("`idempotent`"));
+        assert!(!lines.is_empty() && (hints.count() > 0) == hangs, "{lines:?}");
     }
 }

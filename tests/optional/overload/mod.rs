@@ -5,6 +5,7 @@ mod goodput;
 mod jobs;
 mod large_messages;
 mod log;
+mod logins;
 mod options;
 mod processes;
 mod reports;
@@ -50,6 +51,8 @@ impl Counts {
 trait Service {
     #[distributed]
     async fn work(&self, ms: u32);
+    #[distributed(cancellable)]
+    async fn look(&self, ms: u32);
     #[distributed(complete)]
     async fn finish(&self, ms: u32);
     #[distributed(urgent)]
@@ -73,6 +76,10 @@ macro_rules! server {
         #[distributed_actor($($option)?)]
         impl Service for $name {
             async fn work(&self, ms: u32) {
+                self.counts.work(ms).await;
+            }
+
+            async fn look(&self, ms: u32) {
                 self.counts.work(ms).await;
             }
 

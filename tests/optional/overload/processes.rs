@@ -53,7 +53,7 @@ async fn two_calls_in_a_row_keep_their_goodput_between_real_processes() {
     .await;
     let (rate, half_done) = shop.results(start + 3 * SECOND, start + 20 * SECOND);
     println!("{rate:.1} of {capacity} orders a second, {half_done:.3} half done");
-    assert!(rate >= 0.85 * capacity && half_done <= 0.15, "{rate} orders a second, {half_done} half done");
+    assert!(rate >= 0.7 * capacity && half_done <= 0.05, "{rate} orders a second, {half_done} half done");
 }
 
 #[tokio::test(flavor = "multi_thread")]

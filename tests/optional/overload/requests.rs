@@ -9,7 +9,7 @@ use actor_testkit::{Network, RawPeer, seeds};
 use actor_transport::protocol::{Frame, HelloConfig};
 use actor_wire::OnDrop;
 use distributed_actor::{
-    ActorId, ActorRef, Limits, Node, NodeBuilder, NodeId, Outcome, distributed_actor,
+    ActorId, ActorRef, Context, Limits, Node, NodeBuilder, NodeId, Outcome, SpawnOptions, distributed_actor,
     intercept::{Ended, Intercepted, Interceptor, Rejection},
     transport::MemoryTransport,
 };
@@ -17,7 +17,7 @@ use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    Kind, MS, SECOND, Service, is_refused,
+    Kind, MS, Plain, SECOND, Service, is_refused,
     traffic::{CAPACITY, offer},
     with_queue_time,
 };
@@ -46,20 +46,26 @@ pub(super) fn for_production(node: NodeBuilder) -> NodeBuilder {
 #[derive(Clone)]
 pub(super) struct Shop {
     backend: ActorRef<dyn Service>,
+    /// The further services that each call passes. The last one does the work.
+    way: Vec<ActorRef<dyn Service>>,
     steps: u32,
-    /// When an order has ended, and whether it is whole.
-    orders: Arc<Mutex<Vec<(Instant, bool)>>>,
+    /// When an order has ended, whether it is whole, and whether it is in time.
+    orders: Arc<Mutex<Vec<(Instant, bool, bool)>>>,
 }
 
 #[distributed_actor]
 impl Shop {
     #[distributed]
-    pub(super) async fn order(&self, ms: u32) -> Result<(), String> {
-        self.backend.work(ms).await.map_err(|error| error.to_string())?;
+    pub(super) async fn order(&self, #[ctx] ctx: &Context<Self>, ms: u32) -> Result<(), String> {
+        self.step(ms).await?;
         let done = Mutex::new(1);
-        let _end = OnDrop(|| self.orders.lock().unwrap().push((Instant::now(), *done.lock().unwrap() == self.steps)));
+        let deadline = ctx.deadline().unwrap();
+        let _end = OnDrop(|| {
+            let now = Instant::now();
+            self.orders.lock().unwrap().push((now, *done.lock().unwrap() == self.steps, now.into_std() <= deadline));
+        });
         for _ in 1..self.steps {
-            self.backend.work(ms).await.map_err(|error| error.to_string())?;
+            self.step(ms).await?;
             *done.lock().unwrap() += 1;
         }
         Ok(())
@@ -68,15 +74,23 @@ impl Shop {
 
 impl Shop {
     pub(super) fn new(backend: &ActorRef<dyn Service>, steps: u32) -> Self {
-        Self { backend: ActorRef::with_credential(backend, TOKEN), steps, orders: Arc::default() }
+        Self { backend: ActorRef::with_credential(backend, TOKEN), way: Vec::new(), steps, orders: Arc::default() }
     }
 
-    /// Returns the whole orders in each second between these times, and the share of begun orders that are half done.
+    async fn step(&self, ms: u32) -> Result<(), String> {
+        if self.way.is_empty() {
+            return self.backend.work(ms).await.map_err(|error| error.to_string());
+        }
+        self.backend.pass(self.way.clone(), ms).await.map_err(|error| error.to_string())
+    }
+
+    /// Returns the orders that are whole and in time in each second between these times, and the share of begun orders that are half done.
     pub(super) fn results(&self, from: Instant, until: Instant) -> (f64, f64) {
         let orders = self.orders.lock().unwrap();
-        let begun: Vec<_> = orders.iter().filter(|(at, _)| (from..until).contains(at)).collect();
-        let whole = begun.iter().filter(|(_, is_whole)| *is_whole).count() as f64;
-        (whole / (until - from).as_secs_f64(), 1.0 - whole / begun.len() as f64)
+        let begun: Vec<_> = orders.iter().filter(|(at, ..)| (from..until).contains(at)).collect();
+        let whole = begun.iter().filter(|(_, is_whole, _)| *is_whole).count() as f64;
+        let good = begun.iter().filter(|(_, is_whole, is_in_time)| *is_whole && *is_in_time).count() as f64;
+        (good / (until - from).as_secs_f64(), 1.0 - whole / begun.len() as f64)
     }
 }
 
@@ -96,6 +110,10 @@ struct Case {
     is_production: bool,
     steps: u32,
     timeout: Duration,
+    /// `true` if the front has a concurrency.
+    is_limited: bool,
+    /// The number of services between the front and the backend.
+    hops: usize,
 }
 
 struct Scene {
@@ -105,7 +123,7 @@ struct Scene {
     capacity: f64,
     /// A call takes 5 to 15 ms for each place of its backend, so that all backends have the same capacity.
     places: u32,
-    _nodes: Vec<Node>,
+    nodes: Vec<Node>,
     _network: Network,
 }
 
@@ -125,19 +143,14 @@ impl Case {
     fn draw(seed: u64, is_production: bool, timeout: Duration) -> Self {
         let kind = Kind::ALL[seed as usize % 5];
         let way = [Way::Local, Way::Lookup, Way::Service, Way::Replicas][seed as usize % 4];
-        Self { seed, kind, way, is_production, steps: 2 + (seed % 3) as u32, timeout }
+        Self { seed, kind, way, is_production, steps: 2 + (seed % 3) as u32, timeout, is_limited: false, hops: 0 }
     }
 
     async fn scene(self, places: u32) -> Scene {
         let network = Network::seeded(self.seed);
         network.latency(MS);
         let places = if self.kind == Kind::Actor { 1 } else { places };
-        // A call with less time than its method is no follow-up.
-        let for_front = |node: NodeBuilder| node.call_timeout(self.timeout.max(10 * SECOND));
-        let for_backend = |node| {
-            let node = if self.way == Way::Local { for_front(node) } else { node };
-            if self.is_production { for_production(node) } else { node }
-        };
+        let for_backend = |node| if self.is_production { for_production(node) } else { node };
         let mut nodes = Vec::new();
         let mut local = None;
         for _ in 0..if self.way == Way::Replicas { 2 } else { 1 } {
@@ -148,17 +161,23 @@ impl Case {
             nodes.push(node);
         }
         let capacity = CAPACITY * nodes.len() as f64 / f64::from(self.steps);
-        let front = if self.way == Way::Local { nodes[0].clone() } else { network.node_with(for_front).await };
+        let front = if self.way == Way::Local { nodes[0].clone() } else { network.node_with(|node| node).await };
         let backend = match self.way {
             Way::Local => local.unwrap(),
             Way::Lookup => front.lookup(nodes[0].address(), "backend").await.unwrap(),
             Way::Service => front.service(nodes[0].address(), "backend").unwrap(),
             Way::Replicas => front.replicas(nodes.iter().map(Node::address).collect::<Vec<_>>(), "backend").unwrap(),
         };
-        let shop = Shop::new(&backend, self.steps);
-        let reference = front.spawn_cloned(shop.clone());
+        let mut shop = Shop::new(&backend, self.steps);
+        for _ in 0..self.hops {
+            let next = std::mem::replace(&mut shop.backend, front.spawn_cloned(Plain::default()).into());
+            shop.way.insert(0, next);
+        }
+        let options = SpawnOptions::new();
+        let options = if self.is_limited { options.concurrency((places as usize + 1) * nodes.len()) } else { options };
+        let reference = front.spawn_cloned_with(shop.clone(), options);
         nodes.push(front);
-        Scene { shop, reference, capacity, places, _nodes: nodes, _network: network }
+        Scene { shop, reference, capacity, places, nodes, _network: network }
     }
 
     /// Offers orders at random, at a multiple of the capacity. Returns what is wrong, if the goals are missed.
@@ -176,18 +195,47 @@ impl Case {
         let goodput = rate / scene.capacity;
         let report = format!("{self:?}, {traffic}: {goodput:.3} good, {half_done:.3} half done");
         println!("{report}");
-        let loss_max = self.loss_max();
-        if goodput >= 1.0 - loss_max && half_done <= loss_max { None } else { Some(report) }
+        if goodput >= self.goodput_min() && half_done <= 0.05 { None } else { Some(report) }
     }
 
-    /// Returns the share of the capacity that may be wasted, and of the begun orders that may be half done.
-    ///
-    /// The actor stops refusing 30 s after a miss, and many queued orders then miss their deadline. Their share grows with the
-    /// number of calls in an order, and with the deadline unless there is a `queue_time_max`.
-    fn loss_max(self) -> f64 {
-        let has_long_queue = !self.is_production && self.timeout >= 10 * SECOND;
-        if has_long_queue && self.steps > 3 { 0.3 } else { 0.15 }
+    /// Without a concurrency on the front, requests of many calls end late instead of being left half done.
+    fn goodput_min(self) -> f64 {
+        match self.steps {
+            _ if self.is_limited => 0.9,
+            1 => 0.9,
+            2 => 0.7,
+            _ => 0.0,
+        }
     }
+}
+
+/// Returns a case and a load, from the whole range of calls, loads and deadlines.
+fn draw_shape(seed: u64) -> (Case, f64) {
+    let timeout = [1, 3, 1, 1, 10, 30, 10][seed as usize % 7] * SECOND;
+    let steps = [2, 4, 8, 2, 3, 8, 2, 6, 2, 4, 1][seed as usize % 11];
+    let load = [1.5, 3.0, 10.0][seed as usize % 3];
+    (Case { steps, ..Case::draw(seed, seed / 4 % 2 == 0, timeout) }, load)
+}
+
+#[tokio::test(start_paused = true)]
+async fn few_requests_are_left_half_done_with_any_length_load_and_deadline() {
+    let mut failures = Vec::new();
+    for seed in seeds(40) {
+        let (case, load) = draw_shape(seed);
+        failures.extend(case.offer(4, load).await);
+    }
+    assert_eq!(failures, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_concurrency_on_the_front_keeps_the_goodput_of_each_shape() {
+    let mut failures = Vec::new();
+    for seed in seeds(30) {
+        let (case, load) = draw_shape(seed);
+        // With more places, each call is longer, and eight of them take more than half of the shortest deadline.
+        failures.extend(Case { is_limited: true, hops: seed as usize / 3 % 3, ..case }.offer(2, load).await);
+    }
+    assert_eq!(failures, [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -200,7 +248,7 @@ async fn two_calls_in_a_row_keep_their_goodput_with_the_settings_for_production(
 }
 
 #[tokio::test(start_paused = true)]
-async fn several_calls_in_a_row_keep_their_goodput_with_other_deadlines_and_loads() {
+async fn requests_stay_whole_with_short_deadlines_and_other_numbers_of_places() {
     let mut failures = Vec::new();
     for seed in seeds(42) {
         let shapes = [
@@ -219,20 +267,7 @@ async fn several_calls_in_a_row_keep_their_goodput_with_other_deadlines_and_load
 }
 
 #[tokio::test(start_paused = true)]
-async fn long_requests_keep_their_goodput_with_a_longer_call_timeout_and_the_settings_for_production() {
-    let mut failures = Vec::new();
-    for seed in seeds(12) {
-        let case = Case::draw(seed, true, 30 * SECOND);
-        let scene = case.scene(4).await;
-        let start = Instant::now();
-        scene.offer(case, 2.0, 20 * SECOND).await;
-        failures.extend(case.judge(&scene, start + 10 * SECOND, start + 20 * SECOND, "for 20 s"));
-    }
-    assert_eq!(failures, [""; 0]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn several_calls_in_a_row_keep_their_goodput_if_too_many_clients_order_in_a_loop() {
+async fn requests_stay_whole_if_too_many_clients_order_in_a_loop() {
     let mut failures = Vec::new();
     for seed in seeds(12) {
         let case = Case::draw(seed, seed % 8 < 4, SECOND);
@@ -243,7 +278,7 @@ async fn several_calls_in_a_row_keep_their_goodput_if_too_many_clients_order_in_
         let clients = (0..(2.0 * scene.capacity) as u32).map(async |client| {
             while Instant::now() < end {
                 let _ = scene.reference.order((5 + client % 11) * scene.places).timeout(SECOND).await;
-                sleep(MS).await;
+                sleep(10 * MS).await;
             }
         });
         join_all(clients).await;
@@ -254,7 +289,7 @@ async fn several_calls_in_a_row_keep_their_goodput_if_too_many_clients_order_in_
 
 #[tokio::test(start_paused = true)]
 async fn the_goodput_stays_although_the_overload_runs_out_from_time_to_time() {
-    let case = Case { steps: 4, ..Case::draw(0, true, SECOND) };
+    let case = Case { steps: 2, ..Case::draw(0, true, SECOND) };
     let scene = case.scene(1).await;
     let start = Instant::now();
     scene.offer(case, 2.0, 70 * SECOND).await;
@@ -271,15 +306,36 @@ async fn requests_of_several_calls_get_no_refusal_while_none_times_out() {
     }
 }
 
-/// Makes one call to each of two actors, and returns whether the second one was refused.
+#[tokio::test(start_paused = true)]
+async fn a_job_of_such_requests_gets_no_more_refusals_some_time_after_an_overload() {
+    let case = Case { steps: 3, ..Case::draw(0, false, SECOND) };
+    let scene = case.scene(1).await;
+    let start = Instant::now();
+    // Each order takes 840 ms, and the queue never runs empty.
+    let job = join_all((0..28).map(async |_| {
+        let mut last_failure = Duration::ZERO;
+        while start.elapsed() < 60 * SECOND {
+            if scene.reference.order(10).timeout(SECOND).await.is_err() {
+                last_failure = start.elapsed();
+                sleep(20 * MS).await;
+            }
+        }
+        last_failure
+    }));
+    let last_failure = tokio::join!(scene.offer(case, 3.0, 3 * SECOND), job).1.into_iter().max().unwrap();
+    assert!((3 * SECOND..40 * SECOND).contains(&last_failure), "{last_failure:?}");
+    assert_eq!(scene.nodes[0].health(), []);
+}
+
+/// Makes some calls to the first of two actors, and returns whether its call to the second one was refused.
 #[derive(Clone)]
 struct Prober;
 
 #[distributed_actor]
 impl Prober {
     #[distributed]
-    async fn probe(&self, actors: [ActorRef<dyn Service>; 2], own_timeout: Option<Duration>) -> bool {
-        actors[0].hurry(1).await.unwrap();
+    async fn probe(&self, actors: [ActorRef<dyn Service>; 2], own_timeout: Option<Duration>, before: u32) -> bool {
+        join_all((0..before).map(|_| actors[0].hurry(0))).await;
         let call = actors[1].work(1).metadata("step", "second");
         let call = if let Some(timeout) = own_timeout { call.timeout(timeout) } else { call };
         let result = call.await;
@@ -289,7 +345,7 @@ impl Prober {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_call_with_its_methods_deadline_to_an_actor_that_has_replied_is_a_follow_up() {
+async fn a_call_of_an_actor_that_has_replied_is_a_follow_up_unless_it_belongs_to_an_import() {
     let network = Network::seeded(1);
     let [node, other] = network.nodes().await;
     other.connect(node.address()).await.unwrap();
@@ -310,15 +366,19 @@ async fn only_a_call_with_its_methods_deadline_to_an_actor_that_has_replied_is_a
         assert!(missed.is_err());
         let keeps_waiting = busy.work(1).timeout(10 * SECOND);
         let prober = caller.spawn_cloned(Prober);
-        let probe = |first: &ActorRef<dyn Service>, own_timeout| {
-            prober.probe([first.clone(), busy_there.clone()], own_timeout).timeout(1200 * MS)
+        let probe = |first: &ActorRef<dyn Service>, own_timeout, before| {
+            prober.probe([first.clone(), busy_there.clone()], own_timeout, before).timeout(1200 * MS)
         };
         let probes = async {
             sleep(30 * MS).await;
-            tokio::join!(probe(&busy_there, None), probe(&idle_there, None), probe(&busy_there, Some(SECOND)))
+            let shapes = [(None, 1), (Some(SECOND), 63), (Some(SECOND), 64), (None, 64)];
+            tokio::join!(
+                probe(&idle_there, None, 1),
+                join_all(shapes.map(|(own, before)| probe(&busy_there, own, before)))
+            )
         };
         let (_, refused) = tokio::join!(keeps_waiting, probes);
-        assert_eq!(refused, (Ok(false), Ok(true), Ok(true)));
+        assert_eq!(refused, (Ok(true), vec![Ok(false), Ok(false), Ok(true), Ok(false)]));
     }
 }
 

@@ -55,7 +55,7 @@ impl Peer {
         ctx.metadata("tenant").map(|tenant| tenant.to_string())
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     async fn hang(&mut self) {
         std::future::pending::<()>().await;
     }

@@ -60,7 +60,7 @@ impl Partner {
         other.echo(bytes).await.unwrap()
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     async fn hang(&self) {
         let _sign = SignOnDrop(self.0.clone());
         self.0.arrived.add_permits(1);

@@ -15,6 +15,13 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.lock().backlog.as_ref().is_some_and(|backlog| find(&backlog.queue, ticket).is_ok())
     }
 
+    /// Calls `look` under the lock, if the job with this ticket is in the queue.
+    pub(crate) fn look_at<R>(&self, ticket: u64, look: impl FnOnce(&J) -> R) -> Option<R> {
+        let inner = self.lock();
+        let queue = &inner.backlog.as_ref()?.queue;
+        Some(look(&queue.get(find(queue, ticket).ok()?)?.job))
+    }
+
     /// Returns `true` if a job in the queue is `of_kind`, which is called under the lock, for the newest job first.
     pub(crate) fn holds_any(&self, of_kind: impl Fn(&J) -> bool) -> bool {
         self.lock().backlog.as_ref().is_some_and(|backlog| backlog.queue.iter().rev().any(|it| of_kind(&it.job)))

@@ -2,27 +2,35 @@
 //! `queue_time_max`.
 //!
 //! Such a call is refused by a timer, so that its caller has time for another server. It is checked again when it is about to
-//! begin, because a method that blocks may hold up that timer. An actor that keeps up has none of this state.
+//! begin, because a method that blocks may hold up that timer. An actor that keeps up has none of this state, unless its calls
+//! wait in interceptors (`approach.rs`).
 
+mod approach;
+mod entrance;
 mod report;
 mod rule;
 
 use std::{
     collections::BTreeMap,
     sync::{Arc, MutexGuard},
+    time::Duration,
 };
 
 use actor_wire::{Instant, lock, now, runtime::workers};
 
-pub(crate) use self::report::Overloads;
-pub use self::report::{OverloadedActor, overloaded_actors};
+pub(crate) use self::{approach::Approach, report::Overloads};
 use self::{
+    approach::Entrances,
     report::{Report, report},
     rule::{Arrival, Cause, Rule},
 };
+pub use self::{
+    approach::Passing,
+    report::{OverloadedActor, overloaded_actors},
+};
 use super::{ActorCell, Envelope};
 use crate::{
-    ActorSystem, CancelToken, SystemError,
+    ActorSystem, CallScope, CancelToken, SystemError,
     call::{cancel::CancelOnDrop, header::Header, parts::CallParts},
     scheduler::next_task::free_next_task,
 };
@@ -37,6 +45,7 @@ pub(crate) struct Overload {
     tidy_length: usize,
     /// The task that checks the first of `due`, and its time.
     timer: Option<(Instant, CancelOnDrop)>,
+    entrances: Entrances,
     report: Report,
 }
 
@@ -142,9 +151,10 @@ impl<S: ActorSystem> ActorCell<S> {
                 break;
             }
             let arrival = first.remove();
-            if let Some(cause) = overload.cause_to_refuse(arrival, now)
-                && let Some(job) = self.mailbox.withdraw(ticket)
-            {
+            let Some(cause) = overload.cause_to_refuse(arrival, now) else { continue };
+            if arrival.is_follow_up && self.mailbox.holds(ticket) {
+                self.note_late_refusal(&mut overload, arrival, cause, now);
+            } else if let Some(job) = self.mailbox.withdraw(ticket) {
                 self.note_late_refusal(&mut overload, arrival, cause, now);
                 refused.push((job, cause));
             }
@@ -165,14 +175,43 @@ impl<S: ActorSystem> ActorCell<S> {
         let front = self.front();
         let queue = front.as_deref().unwrap_or(self);
         let arrival = self.arrival_of(call)?;
-        if !queue.mailbox.is_overloaded() && arrival.limit_at().is_none_or(|at| now < at) {
+        let is_overloaded = queue.mailbox.is_overloaded();
+        if !is_overloaded && arrival.limit_at().is_none_or(|at| now < at) {
+            return None;
+        }
+        // The timer has counted it.
+        if is_overloaded && arrival.is_follow_up {
             return None;
         }
         let mut overload = queue.overload_at(now);
         let cause = overload.cause_to_refuse(arrival, now)?;
         queue.note_late_refusal(&mut overload, arrival, cause, now);
         queue.announce(overload);
-        Some(queue.refusal(cause))
+        if arrival.is_follow_up { None } else { Some(queue.refusal(cause)) }
+    }
+
+    /// Notes a miss if the job with this ticket is a follow-up that still waits at its deadline.
+    #[cold]
+    pub(super) fn note_overdue(&self, ticket: u64) {
+        let arrival = self.mailbox.look_at(ticket, |job| self.arrival_of(job.call().filter(|call| call.may_be_shed)?));
+        if let Some(Some(arrival)) = arrival
+            && arrival.is_follow_up
+        {
+            self.report_miss(arrival, now());
+        }
+    }
+
+    /// Notes a method that has taken `elapsed`, if it has made calls and has kept its place beyond its deadline.
+    #[inline]
+    pub(super) fn check_overrun(&self, scope: &CallScope, elapsed: Duration) {
+        if elapsed > scope.0.header.timeout
+            && scope.deadline().is_some()
+            && scope.nested_calls().has_made_any()
+            && !scope.is_cancellable()
+        {
+            let front = self.front();
+            front.as_deref().unwrap_or(self).overload().report.last_overrun = Some(now());
+        }
     }
 
     /// Notes the end of a call that began late. If it has missed its deadline, the actor is behind.
@@ -195,7 +234,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Notes that a call has ended before its turn. That is a miss only for a follow-up, because no work is lost with other calls.
     #[cold]
     pub(super) fn end_before_turn(&self, call: &CallParts) {
-        if call.is_follow_up && call.may_be_shed && !call.header.timeout.is_zero() {
+        if call.header.is_follow_up && call.may_be_shed {
             let is_cancelled = true;
             self.check_end(call, is_cancelled);
         }
@@ -217,16 +256,19 @@ impl<S: ActorSystem> ActorCell<S> {
         if let Some(arrival) = self.arrival_of(call)
             && arrival.is_missed(now, is_cancelled)
         {
-            let front = self.front();
-            let queue = front.as_deref().unwrap_or(self);
-            let mut overload = queue.overload_at(now);
-            overload.report.news = Some(Cause::Misses);
-            queue.note_miss(&mut overload, arrival, now);
-            queue.announce(overload);
+            self.front().as_deref().unwrap_or(self).report_miss(arrival, now);
         }
     }
 
-    /// Notes that a call is refused for its wait. Only `queue_time_max` does that to a follow-up, which is as bad as a miss.
+    /// Notes a miss, and lets it take effect.
+    fn report_miss(&self, call: Arrival, now: Instant) {
+        let mut overload = self.overload_at(now);
+        overload.report.news = Some(Cause::Misses);
+        self.note_miss(&mut overload, call, now);
+        self.announce(overload);
+    }
+
+    /// Notes that a call has waited too long. A follow-up can do that only by `queue_time_max`. It counts as a miss, and runs.
     fn note_late_refusal(&self, overload: &mut Overload, call: Arrival, cause: Cause, now: Instant) {
         overload.note_refusal(cause, now);
         if call.is_follow_up {
@@ -281,7 +323,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// The mailbox does not report that its last call has left. That stays so until the next call arrives, which comes here first.
     fn overload_at(&self, now: Instant) -> MutexGuard<'_, Overload> {
         let mut overload = self.overload();
-        overload.rule.advance(|| self.mailbox.holds_any(Envelope::may_be_shed), now);
+        let Overload { rule, entrances, .. } = &mut *overload;
+        rule.advance(|| !entrances.are_empty() || self.mailbox.holds_any(Envelope::may_be_shed), now);
         self.mailbox.set_overloaded(overload.rule.cause().is_some());
         overload
     }

@@ -7,10 +7,14 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, Weak},
 };
 
-use actor_wire::{LogLimit, LogLine, OneLine, StateLog, StateWarning, after, lock, now};
+use actor_wire::{Instant, LogLimit, LogLine, OneLine, StateLog, StateWarning, after, later, lock, now};
 
 use super::{Overload, rule::Cause};
 use crate::{ActorSystem, Statistics, cell::ActorCell, push_and_tidy};
+
+/// The cure for methods that keep their places while a backend hangs.
+const OVERRUN_HINT: &str = "some of its methods wait for their own calls beyond their deadlines; to free their places, mark \
+                            them `cancellable`, or the methods that they call `idempotent`";
 
 /// What a system knows of the overloads of all its actors.
 #[derive(Default)]
@@ -32,6 +36,8 @@ impl Overloads {
 pub(super) struct Report {
     /// The cause of the latest miss or refusal that the log has not seen.
     pub(super) news: Option<Cause>,
+    /// When a method that waits for calls of its own has last taken longer than its call's whole time.
+    pub(super) last_overrun: Option<Instant>,
     /// `true` once the system's `Overloads` know the actor.
     is_listed: bool,
     /// `true` while a task follows the overload. That task has the `log` meanwhile.
@@ -106,11 +112,21 @@ async fn follow<S: ActorSystem>(
     static WITHOUT_STATISTICS: Overloads =
         Overloads { cells: Mutex::new(Vec::new()), lines: Mutex::new(BTreeMap::new()) };
     let overloads = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.overloads);
+    let mut has_hinted = false;
     while let Some(cell) = cell.upgrade() {
         let now = now();
         let cause = cell.overload_at(now).take_cause();
         if let Some(cause) = cause {
-            if let Some(StateWarning { skipped, remark }) = log.note_bad(now, || overloads.admit(&actor)) {
+            let last_overrun = cell.overload().report.last_overrun;
+            let needs_hint =
+                !has_hinted && last_overrun.is_some_and(|at| now < later(at, system.settings().call_timeout));
+            let warning = log.note_bad(now, || overloads.admit(&actor));
+            let StateWarning { skipped, remark } = warning.unwrap_or(StateWarning { skipped: None, remark: "" });
+            // Such methods may end only after the first warning.
+            if needs_hint && !log.is_settled() {
+                has_hinted = true;
+                tracing::warn!(target: "distributed_actor", skipped, "{actor} is overloaded: {cause}; {OVERRUN_HINT}{remark}");
+            } else if warning.is_some() {
                 tracing::warn!(target: "distributed_actor", skipped, "{actor} is overloaded: {cause}{remark}");
             }
         } else {

@@ -8,6 +8,9 @@
 //!
 //! A job that keeps some calls in flight never lets the queue run empty. To the actor it looks like an overload, although no call
 //! would fail without the refusals. Only trying can tell the two apart, so being behind runs out some time after the last miss.
+//!
+//! Where a backlog does lasting harm, it runs out gradually: the actor *relaxes*, and lets calls wait a little longer each second.
+//! That is so after the miss of a follow-up, because each request that has begun has to be finished, and before interceptors.
 
 use std::{fmt, time::Duration};
 
@@ -24,10 +27,13 @@ const AFTER_REFUSAL_MAX: Duration = Duration::from_secs(15);
 /// An actor stays behind for two timeouts after a miss, and at least this long.
 const HOLD_MIN: Duration = Duration::from_secs(2);
 /// Each relapse doubles that time, up to this one. It applies at once after the miss of a follow-up, because each relapse then
-/// leaves many requests half done.
+/// makes many requests late.
 const HOLD_MAX: Duration = Duration::from_secs(30);
 /// How often the wait of a first call is halved, which leaves it a sixteenth of its time.
 const HALVINGS_MAX: u32 = 3;
+
+/// While an actor relaxes, the allowed wait grows by one second in this many.
+const RELAXING_SLOWNESS: u32 = 8;
 
 /// When a call has reached its actor's system, and how much time it had then.
 #[derive(Clone, Copy)]
@@ -41,16 +47,22 @@ pub(crate) struct Arrival {
 
 impl Arrival {
     pub(super) fn of(call: &CallParts, limit: Duration) -> Option<Self> {
-        let Header { deadline, timeout, .. } = call.header;
-        let is_follow_up = call.is_follow_up;
-        let Some(at) = call.arrived else {
-            return Some(Self { at: deadline?.checked_sub(timeout)?, timeout, limit, is_follow_up });
-        };
-        let timeout = deadline.map_or(FOR_EVER, |deadline| deadline.saturating_duration_since(at));
-        Some(Self { at, timeout, limit, is_follow_up })
+        let Some(at) = call.arrived else { return Self::of_header(&call.header, limit) };
+        let timeout = call.header.deadline.map_or(FOR_EVER, |deadline| deadline.saturating_duration_since(at));
+        Some(Self { at, timeout, limit, is_follow_up: call.header.is_follow_up })
     }
 
-    /// Returns when `queue_time_max` ends the call's wait.
+    pub(super) fn of_header(header: &Header, limit: Duration) -> Option<Self> {
+        let Header { deadline, timeout, is_follow_up, .. } = *header;
+        Some(Self { at: deadline?.checked_sub(timeout)?, timeout, limit, is_follow_up })
+    }
+
+    /// Returns for how long the call has waited, and how much time it had.
+    pub(super) fn wait_and_timeout(self, now: Instant) -> (Duration, Duration) {
+        (now.saturating_duration_since(self.at), self.timeout)
+    }
+
+    /// Returns when `queue_time_max` ends the call's wait. For a follow-up, that is only a miss.
     pub(super) fn limit_at(self) -> Option<Instant> {
         if self.limit < FOR_EVER { Some(later(self.at, self.limit)) } else { None }
     }
@@ -98,6 +110,8 @@ pub(super) struct Rule {
     earlier: Option<(Behind, Instant)>,
     /// When a call was last refused, or a follow-up has missed.
     last_refusal: Option<Instant>,
+    /// When a call was last refused before its interceptors.
+    last_early_refusal: Option<Instant>,
     /// `true` if no call was waiting at some time since the last miss or refusal.
     has_caught_up: bool,
 }
@@ -151,6 +165,11 @@ impl Rule {
         self.has_caught_up = false;
     }
 
+    pub(super) fn note_early_refusal(&mut self, now: Instant) {
+        self.last_early_refusal = Some(now);
+        self.has_caught_up = false;
+    }
+
     /// Notes the time and whether a call waits, and ends what is over.
     pub(super) fn advance(&mut self, do_calls_wait: impl FnOnce() -> bool, now: Instant) {
         if self.cause.is_none() {
@@ -159,15 +178,31 @@ impl Rule {
         if !self.has_caught_up && !do_calls_wait() {
             self.has_caught_up = true;
         }
-        let is_calm_for = |time| self.last_refusal.is_none_or(|refusal| now >= later(refusal, time));
+        let is_calm_for = |time| self.last_refusal.max(self.last_early_refusal).is_none_or(|at| now >= later(at, time));
         let has_recovered = self.has_caught_up && is_calm_for(AFTER_REFUSAL);
-        if let Some(behind) = self.behind.take_if(|behind| has_recovered || now >= behind.end()) {
+        let has_relaxed = |behind: &Behind| now >= behind.end_of_hold() && is_calm_for(AFTER_REFUSAL_MAX);
+        if let Some(behind) = self.behind.take_if(|behind| has_recovered || has_relaxed(behind) || now >= behind.end())
+        {
             let end = behind.end().min(now);
             self.earlier = Some((behind, end));
         }
         if has_recovered || (self.behind.is_none() && is_calm_for(AFTER_REFUSAL_MAX)) {
             self.cause = None;
         }
+    }
+
+    /// Returns for how long a new call may wait, for the check before its interceptors.
+    pub(super) fn allowed_wait(&self, call: Arrival, now: Instant) -> Option<Duration> {
+        if let Some(at) = self.refuses_at(call) {
+            return Some(at.saturating_duration_since(call.at));
+        }
+        if call.time() >= FOR_EVER / 2 || (self.cause? == Cause::FullMailbox && call.limit_at().is_none()) {
+            return None;
+        }
+        let end_of_hold = self.earlier.as_ref().map(|(_, end)| *end);
+        let calm_since = end_of_hold.max(self.last_refusal.map(|at| later(at, HOLD_MIN)))?;
+        // An entrance lets in only half of this.
+        Some(call.time() / 2 + relaxation(calm_since, now) * 2)
     }
 
     /// Returns when a call is refused for being late, if it still waits then and the actor is still behind.
@@ -181,7 +216,7 @@ impl Rule {
         // The calls that were queued at a halving make way for the requests that are running out of time.
         let makes_way = behind.halvings > 0 && call.at < behind.halved_at;
         let halvings = if makes_way { HALVINGS_MAX } else { behind.halvings };
-        Some(later(call.at, call.time() / (2 << halvings)))
+        Some(later(call.at, call.time() / (2 << halvings) + relaxation(behind.end_of_hold(), call.at)))
     }
 }
 
@@ -223,6 +258,7 @@ impl Behind {
         self.hold = self.hold.max(HOLD_MAX);
         let mut should_halve = self.halvings == 0;
         if let Some(first) = self.shortest {
+            self.hold = self.hold.max(first.time().saturating_mul(2));
             self.hopeless_timeout = self.hopeless_timeout.max(first.timeout.saturating_mul(2));
             // The requests that had begun before a halving may still miss, so it takes a timeout to see whether it was enough.
             should_halve = should_halve || now >= later(self.halved_at, first.time());
@@ -238,7 +274,22 @@ impl Behind {
         (self.halvings, self.halved_at, self.hopeless_timeout)
     }
 
-    fn end(&self) -> Instant {
+    fn end_of_hold(&self) -> Instant {
         later(self.last_miss, self.hold)
     }
+
+    /// After the miss of a follow-up, the actor relaxes until first calls may wait for their whole time.
+    fn end(&self) -> Instant {
+        match self.shortest {
+            Some(first) if self.halvings > 0 => {
+                later(self.end_of_hold(), first.time().saturating_mul(RELAXING_SLOWNESS))
+            }
+            _ => self.end_of_hold(),
+        }
+    }
+}
+
+/// Returns how much longer a call may wait that arrives `at` this time, if the actor relaxes `from` that one.
+fn relaxation(from: Instant, at: Instant) -> Duration {
+    at.saturating_duration_since(from) / RELAXING_SLOWNESS
 }

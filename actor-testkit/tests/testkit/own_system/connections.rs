@@ -28,7 +28,7 @@ impl Worker {
         self.0.clone()
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     async fn nap(&mut self) {
         sleep(5 * SECOND).await;
     }

@@ -174,10 +174,11 @@ impl NamedActor {
     ) -> Result<Encoded, CallError<Encoded>> {
         let repeat = call.repeat.take();
         let once = call.once.take();
-        let LetIn { header, user, span, observer, .. } = self.let_in(method, length, call, token).await?;
+        let LetIn { header, user, span, observer, .. } =
+            self.pass(method, length, call, token, self.local().as_ref()).await?;
         let mut call = IncomingCall::of(header);
-        // The time of the interceptors counts.
-        if let Some(deadline) = call.deadline {
+        // A reference makes a new call, which has only the rest of the time.
+        if let (Some(deadline), Target::Reference(_)) = (call.deadline, &self.target) {
             call.timeout = deadline.saturating_duration_since(now());
         }
         call.repeat = repeat;
@@ -190,7 +191,7 @@ impl NamedActor {
         result
     }
 
-    /// Waits until the node's interceptors let a call or a subscription in. `token` is its credential.
+    /// Waits until the node's interceptors let a subscription in. `token` is its credential.
     #[doc(hidden)]
     pub async fn let_in(
         &self,
@@ -198,6 +199,27 @@ impl NamedActor {
         length: usize,
         call: IncomingCall,
         token: Option<&str>,
+    ) -> Result<LetIn, SystemError> {
+        self.pass(method, length, call, token, None).await
+    }
+
+    /// Returns the actor if it runs on this node.
+    fn local(&self) -> Option<AnyLocal<Node>> {
+        match &self.target {
+            Target::Local(actor) => Some(actor.clone()),
+            Target::Reference(_) if self.id.node() == self.inner.id => self.inner.actors.get(self.id.instance()),
+            Target::Reference(_) => None,
+        }
+    }
+
+    /// Takes a request through the node's interceptors. `actor` may refuse it first.
+    async fn pass(
+        &self,
+        method: &'static MethodInfo,
+        length: usize,
+        call: IncomingCall,
+        token: Option<&str>,
+        actor: Option<&AnyLocal<Node>>,
     ) -> Result<LetIn, SystemError> {
         let mut header = call.into_header();
         if self.inner.stage() != NodeStage::Running {
@@ -208,7 +230,7 @@ impl NamedActor {
         if let Some(name) = &self.exposed_as {
             described.directory = Arc::new(ReachedAs { inner: self.inner.clone(), name: name.clone() });
         }
-        let_in(&self.inner, described, header).await
+        let_in(&self.inner, described, header, actor).await
     }
 
     fn types_of(&self, method: &MethodInfo) -> Option<MethodTypes> {

@@ -96,13 +96,14 @@ async fn await_room(
     if has_room || !actor.withdraw(message) { Ok(()) } else { Err(header.deadline_passed(Outcome::NotExecuted)) }
 }
 
-/// Waits until the deadline of a call for a result that is encoded on this node.
+/// Waits until the end of a call's time for a result that is encoded on this node.
 pub(crate) async fn await_result(
     inner: &Inner,
     header: &Header,
     call: impl Future<Output = EncodedResult>,
 ) -> Result<Reply, SystemError> {
     let begun = now();
+    let header = header.times_to_reply();
     let result = match before(inner.runtimes.sleep_until(header.end()), call).await {
         Some(Ok(value)) => Ok(value),
         Some(Err(CallError::Actor(error))) => Err(error),

@@ -72,7 +72,7 @@ impl Node {
     #[cold]
     fn send_later(self, mut request: Request) -> Replying {
         let inner = self.inner.clone();
-        let header = request.header.clone();
+        let header = request.header.times_to_begin();
         request.is_new = false;
         let sending = Box::pin(async move {
             if !IN_PAGE && request.header.is_json() {
@@ -92,6 +92,7 @@ impl Node {
     async fn check_json(&self, node: NodeId, method: &MethodInfo, header: &Header) -> Result<(), SystemError> {
         let link = self.link_to(node)?;
         if link.features().is_none() {
+            let header = header.times_to_begin();
             let settled = before(self.inner.runtimes.sleep_until(header.end()), link.settled()).await;
             settled.ok_or_else(|| self.inner.unless_runtime_has_ended(header.deadline_passed(Outcome::NotExecuted)))?;
         }

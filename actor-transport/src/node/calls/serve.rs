@@ -227,6 +227,10 @@ fn read_header(
         if let Err(why) = decoded {
             return Err(SystemError::BadArguments { method: "the chain of calls".into(), why: why.to_string().into() });
         }
+        // Only the caller knows the own timeout of a nested call, and cancels the call then.
+        if header.is_nested() {
+            header.set_overtime(link.inner.limits.call_deadline_max);
+        }
     }
     Ok(header)
 }

@@ -174,7 +174,7 @@ pub(crate) fn forward_request(
     let queued = Queued {
         kind: RequestKind::of(&request),
         method: Some(method),
-        header: request.header.times(),
+        header: request.header.times_to_begin(),
         bytes: request.arguments.body.length() as u64,
         has_streams: request.has_streams(),
         send: Box::new(move |to, waker| send(&to.node, request.copy_for(to.actor), waker)),

@@ -127,6 +127,6 @@ impl PeerLink {
         }
         let mut links = parent.as_shown_to(self.user()).to_links();
         links.retain(|link| !matches!(forms::metadata_in(link), Some((OnceId::OWNER, _))));
-        forms::encode_chain(Some(links), header.rare.as_deref().unwrap_or(&RareFields::default()))
+        forms::encode_chain(Some(links), header.rare.as_deref().unwrap_or(&RareFields::default()), header.is_follow_up)
     }
 }

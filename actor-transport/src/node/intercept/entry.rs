@@ -4,13 +4,13 @@
 use std::{future::poll_fn, sync::Arc, task::Poll};
 
 use actor_core::{
-    __intercept::{Attempt, InterceptedCall, Observer, Step},
-    CallScope, Header, SystemError,
+    __intercept::{Attempt, InterceptedCall, Observer, Passing, Step},
+    AnyLocal, CallScope, Header, SystemError,
 };
 use tracing::{Instrument as _, Span};
 
 use super::passage::Passage;
-use crate::node::{Inner, calls::failures::Served, connect::login::check_name};
+use crate::node::{Inner, Node, calls::failures::Served, connect::login::check_name};
 
 /// A call that the interceptors have let in.
 #[derive(Debug)]
@@ -29,22 +29,48 @@ pub struct LetIn {
 
 /// Waits until the node's interceptors let a call in. Their rest runs in a task.
 ///
+/// `actor` is set for a call that goes to this actor next, which may refuse it first.
+///
 /// # Errors
 /// If they reject it, or still wait at its deadline.
-pub(crate) async fn let_in(inner: &Arc<Inner>, call: InterceptedCall, header: Header) -> Result<LetIn, SystemError> {
+pub(crate) async fn let_in(
+    inner: &Arc<Inner>,
+    call: InterceptedCall,
+    header: Header,
+    actor: Option<&AnyLocal<Node>>,
+) -> Result<LetIn, SystemError> {
     let method = call.method;
     let served = Served { inner, actor: call.target, from: None };
     let arrived = header.clone();
-    let passed = pass(inner, call, header).await;
+    let passed = pass(inner, call, header, actor).await;
     passed.inspect_err(|error| served.refuse(method, &arrived, error))
 }
 
-async fn pass(inner: &Arc<Inner>, call: InterceptedCall, header: Header) -> Result<LetIn, SystemError> {
+async fn pass(
+    inner: &Arc<Inner>,
+    call: InterceptedCall,
+    header: Header,
+    actor: Option<&AnyLocal<Node>>,
+) -> Result<LetIn, SystemError> {
+    let method = call.method;
+    if let Some(actor) = actor {
+        actor.check_entrance(method, &header)?;
+    }
+    let times = header.times();
+    let approach_by = |passing| actor?.approach(method, &times, passing);
+    let mut approach = None;
     let mut passage = Passage::new(inner, call, header, None);
     passage.count();
     passage.remember_names();
     let mut rest = Rest { passage: Some(passage), is_waiting: true };
-    let step = poll_fn(|cx| rest.passage.as_mut().map_or(Poll::Pending, |passage| passage.poll(cx))).await;
+    let step = poll_fn(|cx| {
+        let polled = rest.passage.as_mut().map_or(Poll::Pending, |passage| passage.poll(cx));
+        if polled.is_pending() && approach.is_none() {
+            approach = approach_by(Passing::AfterWait);
+        }
+        polled
+    })
+    .await;
     rest.is_waiting = false;
     let attempt = match step {
         Step::Begin(attempt) => attempt,
@@ -62,7 +88,10 @@ async fn pass(inner: &Arc<Inner>, call: InterceptedCall, header: Header) -> Resu
     if user.is_some() {
         inner.guests.note_user();
     }
-    header.with_rare(|rare| rare.credential = None);
+    header.with_rare(|rare| {
+        rare.credential = None;
+        rare.approach = approach.or_else(|| approach_by(Passing::AtOnce));
+    });
     let span = attempt.span.map_or_else(Span::none, |span| *span);
     Ok(LetIn { header, user, has_values, span, observer: attempt.observer })
 }

@@ -181,7 +181,8 @@ impl Passage {
 
     /// Returns a future that waits until the interceptors' time is over, or the node is closed. It returns the call's error.
     fn new_limit(&self) -> BoxFuture<'static, SystemError> {
-        let mut times = self.header().times();
+        // A message cannot be cancelled, so it has no overtime, whatever its sender claims.
+        let mut times = if self.is_one_way { self.header().times() } else { self.header().times_to_begin() };
         let by_default = Header::new(self.inner.settings.call_timeout);
         // No caller waits for what a server's interceptors do after the reply. A short timeout must not cut their log short.
         if (self.is_answered && times.deadline < by_default.deadline) || (self.is_one_way && times.deadline.is_none()) {

@@ -12,10 +12,10 @@ use std::{
 };
 
 use actor_core::{
-    __intercept::{Attempt, Step},
+    __intercept::{Attempt, Passing, Step},
     ActorId, BoxFuture, CancelToken, Header, MethodInfo, Outcome, SystemError,
 };
-use actor_wire::OnDrop;
+use actor_wire::{LocalOption, OnDrop};
 use bytes::Bytes;
 
 use super::{
@@ -53,6 +53,8 @@ struct WaitingCall {
     callee: Result<CalledMethod, SystemError>,
     /// `true` if the call has waited, and goes to the number of a name.
     is_for_name: bool,
+    /// Set once the actor counts the call among those that approach it.
+    approach: Option<LocalOption>,
     /// Counts the arguments as memory of the peer.
     memory: Option<Box<dyn Send>>,
 }
@@ -70,6 +72,14 @@ pub(crate) fn intercept(
         Ok(CalledMethod { target: CallTarget::Actor(actor), .. }) => Some(actor),
         _ => None,
     };
+    let is_one_way = call.reply.key().is_none();
+    if let Some(actor) = actor
+        && !is_one_way
+        && let Err(error) = actor.check_entrance(method, &call.header)
+    {
+        call.reply.refuse(&call.header, error);
+        return None;
+    }
     // The call's number may be that of one name, or of an entity. Only the actor's own id leads to all its names, and to its key.
     let target = actor.map_or(ActorId::new(inner.id, call.instance), |actor| *actor.actor_id());
     let waits = !method.is_urgent() && actor.is_none_or(|actor| actor.keeps_order());
@@ -77,8 +87,8 @@ pub(crate) fn intercept(
     let types = callee.as_ref().ok().map(|callee| callee.types);
     let described = inner.served_call(target, method, types, call.arguments_length());
     let mut passage = Passage::new(inner, described, mem::take(&mut call.header), Some(order));
-    passage.is_one_way = call.reply.key().is_none();
-    let waiting = Some(WaitingCall { call, callee, is_for_name: false, memory: None });
+    passage.is_one_way = is_one_way;
+    let waiting = Some(WaitingCall { call, callee, is_for_name: false, approach: None, memory: None });
     let mut served = ServedCall { passage, link: link.clone(), waiting, comparing: None, running: None };
     if served.poll(&mut Context::from_waker(Waker::noop())).is_ready() {
         return served.running;
@@ -129,7 +139,7 @@ impl ServedCall {
     #[inline]
     fn begin(&mut self, attempt: Attempt) {
         if let Some(waiting) = self.waiting.take() {
-            self.running = waiting.begin(&self.link, attempt);
+            self.running = waiting.begin(&self.link, attempt, self.passage.header());
         }
         self.passage.leave_line();
     }
@@ -160,6 +170,7 @@ impl ServedCall {
             return running;
         };
         self.passage.remember_names();
+        waiting.approach = waiting.approach(self.passage.header(), Passing::AfterWait);
         if let Err(error) = waiting.prepare_wait(&self.link) {
             self.refuse(error);
         }
@@ -183,11 +194,28 @@ impl ServedCall {
         } else if let Some(running) = &self.running {
             running.cancel();
         }
-        poll_fn(|cx| self.poll(cx)).await;
+        poll_fn(|cx| {
+            if let Some(running) = self.running.take_if(|_| given_up.poll_abort(cx.waker())) {
+                running.abort();
+            }
+            self.poll(cx)
+        })
+        .await;
     }
 }
 
 impl WaitingCall {
+    /// Has the call's actor count it until its method begins.
+    #[inline]
+    fn approach(&self, header: &Header, passing: Passing) -> Option<LocalOption> {
+        match &self.callee {
+            Ok(CalledMethod { target: CallTarget::Actor(actor), info, .. }) if self.call.reply.key().is_some() => {
+                actor.approach(info, header, passing)
+            }
+            _ => None,
+        }
+    }
+
     /// Prepares the call for a wait, in which the reader serves other calls.
     ///
     /// # Errors
@@ -214,8 +242,9 @@ impl WaitingCall {
     }
 
     /// Passes the call to its actor. Returns the token that cancels it, unless it has ended.
-    fn begin(self, link: &Arc<PeerLink>, attempt: Attempt) -> Option<CancelToken> {
-        let Self { mut call, callee, is_for_name, memory } = self;
+    fn begin(mut self, link: &Arc<PeerLink>, attempt: Attempt, arrived: &Header) -> Option<CancelToken> {
+        let approach = self.approach.take().or_else(|| self.approach(arrived, Passing::AtOnce));
+        let Self { mut call, callee, is_for_name, memory, .. } = self;
         // The decoded arguments are counted anew.
         drop(memory);
         let header = header_and_user(&attempt).and_then(|(header, user)| tie_to_user(link, header, user));
@@ -226,6 +255,9 @@ impl WaitingCall {
         match header.and_then(|header| Ok((header, callee?))) {
             Ok((header, callee)) => {
                 call.header = header;
+                if approach.is_some() {
+                    call.header.with_rare(|rare| rare.approach = approach);
+                }
                 let _entered = attempt.span.as_deref().map(tracing::Span::enter);
                 begin(link, &callee, call)
             }

@@ -118,6 +118,6 @@ fn most_frequent(instances: &mut [u64]) -> u64 {
 fn message(calls: &str, actor: &str, places: u32) -> String {
     format!(
         "{calls} have not ended although their callers have given up, and actor {actor} has the most; \
-         each keeps one of the connection's {places} places, so check for a `complete` method that hangs"
+         each keeps one of the connection's {places} places, so check for a method that hangs, and mark it `cancellable` if it only reads"
     )
 }

@@ -391,6 +391,13 @@ impl PeerLink {
         abandoned::check(self);
     }
 
+    /// Cancels an incoming call, and ends its method at the next await unless that is `complete`.
+    pub(crate) fn abort_call(&self, key: InboundKey) {
+        let Some(token) = lock(&self.running).get(key).cloned() else { return };
+        self.cancel(key);
+        token.abort();
+    }
+
     /// Remembers the reader's task, so that closing the link aborts it. If the link has closed meanwhile, aborts it now.
     pub(crate) fn set_reader(&self, reader: AbortHandle) {
         *lock(&self.reader) = Some(reader);

@@ -121,7 +121,7 @@ impl Link {
 
 fn lasting(now: Instant, timeout: Duration) -> OutgoingCall<'static> {
     let method = MethodKey { hash: 1, name: "method", signature: "", structure: 0 };
-    OutgoingCall { instance: 1, method, deadline: now + timeout, timeout, trace: None, chain: &[] }
+    OutgoingCall { instance: 1, method, deadline: now + timeout, timeout, overtime_ms: 0, trace: None, chain: &[] }
 }
 
 fn receive(session: &mut Session, now: Instant, frame: &Frame<'_>) {

@@ -153,7 +153,10 @@ async fn the_error_of_a_nested_call_arrives_inside_the_methods_own_error() {
     for shop in shops {
         shop.deliver(&tea(), None, "the mill").await.unwrap();
         let Err(CallError::Actor(ShopError::Call(CallError::System(error)))) = shop.buy("tea").await else { panic!() };
-        assert!(matches!(error, SystemError::ActorStopped { .. } | SystemError::UnknownActor { .. }), "{error}");
+        assert!(
+            matches!(&error, SystemError::Opaque { text } if text.contains("Till::ring_up` did not run")),
+            "{error}"
+        );
     }
 }
 

@@ -126,7 +126,7 @@ impl Subscriber<'_> {
         if !inner.intercepting.is_used() {
             return Ok(user);
         }
-        let call = let_in(inner, inner.served_call(self.id.actor_id(), method, None, 0), header).await?;
+        let call = let_in(inner, inner.served_call(self.id.actor_id(), method, None, 0), header, None).await?;
         reply.observe(call.observer);
         Ok(call.user.or(user))
     }

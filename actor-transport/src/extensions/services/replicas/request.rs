@@ -136,7 +136,7 @@ impl<'a> Attempts<'a> {
     /// Fails with the error of the earlier attempts, or else with the reason why there is no server.
     async fn await_server(&mut self) -> Result<Destination, SystemError> {
         let inner = &self.replicas.role.inner;
-        let mut end = self.request.header.end();
+        let mut end = self.request.header.times_to_begin().end();
         if self.was_overloaded {
             end = end.min(after(REFUSAL_DELAY_MAX));
         }
@@ -266,7 +266,10 @@ impl<'a> Attempts<'a> {
     fn may_repeat_after(&self, error: &SystemError) -> bool {
         let is_harmless = error.outcome() == Outcome::NotExecuted
             || (self.kind == RequestKind::Call && self.request.method.is_idempotent() && self.runs < RUNS_MAX);
-        is_harmless && !self.has_streams && now() < self.request.header.end() && may_succeed_elsewhere(error)
+        is_harmless
+            && !self.has_streams
+            && now() < self.request.header.times_to_begin().end()
+            && may_succeed_elsewhere(error)
     }
 
     fn judge(&self, attempt: &Attempt) -> Verdict {

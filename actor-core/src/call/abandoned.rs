@@ -1,0 +1,159 @@
+//! What becomes of a method whose caller has given up.
+//!
+//! By default it runs to its end. So that calls which hang do not pile up, a method of a remote caller gets only a limited time
+//! for that.
+
+use std::{
+    future::poll_fn,
+    sync::Mutex,
+    task::{Context, Poll, ready},
+};
+
+use actor_wire::{Instant, LogLimit, after, lock};
+
+use super::deadline::Expiry;
+use crate::{ActorSystem, BoxFuture, CancelToken, MethodInfo, push_and_tidy};
+
+/// What a method does when its caller gives up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MethodEnding {
+    /// It runs on, unless it hangs, or its node shuts down.
+    Default,
+    /// It always runs to its end.
+    Complete,
+    /// It ends at its next await.
+    Cancellable,
+}
+
+/// The caller of a method on another node.
+pub(crate) struct RemoteCaller {
+    pub(crate) cancel: CancelToken,
+    /// When it stops waiting, even if the token does not say so.
+    pub(crate) waits_until: Option<Instant>,
+}
+
+/// What a system knows of the methods whose remote callers have left.
+#[derive(Default)]
+pub(crate) struct AbandonedCalls {
+    /// Some of these calls have ended.
+    tokens: Mutex<Vec<CancelToken>>,
+    /// Limits the warnings of those that hang.
+    lines: LogLimit,
+}
+
+impl AbandonedCalls {
+    /// Ends these methods at their next await. For a shutdown whose drain time is over.
+    pub(crate) fn abort(&self) {
+        let tokens = std::mem::take(&mut *lock(&self.tokens));
+        for token in tokens {
+            token.abort();
+        }
+    }
+}
+
+/// Follows a remote caller, and then the time that its method has to finish.
+#[derive(Default)]
+pub(crate) struct CallerWatch {
+    /// The caller's deadline, and later the end of that time.
+    pub(crate) expiry: Expiry,
+    stage: Stage,
+}
+
+#[derive(Default, Clone, Copy, PartialEq)]
+enum Stage {
+    #[default]
+    Waiting,
+    Left,
+    /// The time is over, and the method was not dropped.
+    Reported,
+}
+
+/// What is done about a method that hangs.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum IfHanging {
+    Drop,
+    /// The method would leave its actor half changed.
+    Warn,
+}
+
+impl CallerWatch {
+    /// Waits until the caller has left. The arguments are those of a [`RemoteCaller`].
+    #[inline]
+    pub(crate) fn poll_caller(
+        &mut self,
+        cancel: &CancelToken,
+        waits_until: Option<Instant>,
+        system: &impl ActorSystem,
+        cx: &mut Context<'_>,
+    ) -> Poll<()> {
+        if self.stage != Stage::Waiting {
+            return Poll::Ready(());
+        }
+        if !cancel.poll(cx.waker()) {
+            let Some(end) = waits_until else { return Poll::Pending };
+            ready!(self.expiry.poll(system, end, cx));
+        }
+        self.stage = Stage::Left;
+        if let Some(statistics) = system.statistics() {
+            push_and_tidy(&mut lock(&statistics.abandoned.tokens), cancel.clone(), CancelToken::is_in_use);
+        }
+        self.expiry = Expiry::Timer(system.sleep_until(after(system.settings().time_to_finish())));
+        Poll::Ready(())
+    }
+
+    /// Waits until `method`, whose caller has left, has to be dropped.
+    #[cold]
+    pub(crate) fn poll_limit(
+        &mut self,
+        cancel: &CancelToken,
+        method: &'static MethodInfo,
+        if_hanging: IfHanging,
+        system: &impl ActorSystem,
+        cx: &mut Context<'_>,
+    ) -> Poll<()> {
+        if cancel.poll_abort(cx.waker()) {
+            return Poll::Ready(());
+        }
+        if self.stage == Stage::Reported {
+            return Poll::Pending;
+        }
+        ready!(self.expiry.poll_timer(cx));
+        report(system, method, if_hanging);
+        if if_hanging == IfHanging::Warn {
+            self.stage = Stage::Reported;
+            return Poll::Pending;
+        }
+        Poll::Ready(())
+    }
+}
+
+/// Returns a future that completes when a delegated reply of `method` has to be dropped.
+pub(crate) fn limit_reply<S: ActorSystem>(
+    system: S,
+    method: &'static MethodInfo,
+    caller: RemoteCaller,
+) -> BoxFuture<'static, ()> {
+    let mut watch = CallerWatch::default();
+    Box::pin(poll_fn(move |cx| {
+        ready!(watch.poll_caller(&caller.cancel, caller.waits_until, &system, cx));
+        watch.poll_limit(&caller.cancel, method, IfHanging::Drop, &system, cx)
+    }))
+}
+
+/// Logs a method that hangs, once a minute for each method.
+fn report(system: &impl ActorSystem, method: &'static MethodInfo, if_hanging: IfHanging) {
+    static WITHOUT_STATISTICS: LogLimit = LogLimit::new();
+    let lines = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.abandoned.lines);
+    let Some(line) = lines.admit(method.name()) else { return };
+    let time = system.settings().time_to_finish();
+    let consequence = match if_hanging {
+        IfHanging::Drop => "so it is dropped; mark it `complete` to let it finish, or",
+        IfHanging::Warn => "and holds up its actor; give its waits a timeout, or mark it",
+    };
+    tracing::warn!(
+        target: "distributed_actor",
+        skipped = line.skipped,
+        "`{}` still runs {time:?} after its caller has left, {consequence} `cancellable` to end it with its caller",
+        method.name()
+    );
+}
