@@ -25,14 +25,14 @@ struct Room {
 
 #[distributed_actor]
 impl Room {
-    #[distributed(complete)]
+    #[distributed]
     async fn join(&mut self, name: String, screen: ActorRef<Screen>) {
         if self.screens.join(&screen).is_ok() {
             self.show(format!("{name} joins")).await;
         }
     }
 
-    #[distributed(complete)]
+    #[distributed]
     async fn say(&mut self, name: String, text: String) {
         self.show(format!("{name}: {text}")).await;
     }

@@ -23,7 +23,7 @@ pub struct OutgoingCall<'a> {
     pub deadline: Instant,
     /// The timeout that the caller chose, for the error message.
     pub timeout: Duration,
-    /// For how many milliseconds after the deadline the caller waits, if the peer has the whole call by then. A follow-up
+    /// For how many milliseconds after the deadline the caller waits, if the call is on its way by then. A follow-up
     /// has this time in any case.
     pub overtime_ms: u32,
     /// The trace context to send with the call.

@@ -29,7 +29,8 @@ use crate::{NodeId, concealed, forms};
 /// merges the two. An error enum with serde's derives may also hold a `CallError` in one of its variants.
 ///
 /// Such a nested error gets the outcome `Unknown`, or becomes [`SystemError::Opaque`], which keeps only its text. So does a
-/// [`SystemError`] that a method returns, plainly or inside its own error. Inspect a nested call's error inside the method.
+/// [`SystemError`] that a method returns, plainly or inside its own error. A local caller then gets a decoded
+/// copy of that error, as a remote one does. Inspect a nested call's error inside the method.
 ///
 #[doc = include_str!("examples/call_error.md")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -37,7 +37,7 @@ struct Declined;
 
 #[distributed_actor]
 impl Bank {
-    #[distributed(complete)]
+    #[distributed]
     async fn charge(&mut self, _cents: u64) -> Result<(), Declined> {
         self.charges += 1;
         sleep(Duration::from_millis(2)).await;

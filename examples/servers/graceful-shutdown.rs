@@ -22,7 +22,7 @@ struct Printer {
 
 #[distributed_actor]
 impl Printer {
-    #[distributed(complete)]
+    #[distributed]
     async fn print(&mut self, pages: u64) -> u64 {
         println!("printing");
         sleep(Duration::from_millis(500)).await;

@@ -7,6 +7,7 @@ use std::{
     future::poll_fn,
     sync::Mutex,
     task::{Context, Poll, ready},
+    time::Duration,
 };
 
 use actor_wire::{Instant, LogLimit, after, lock};
@@ -77,12 +78,13 @@ pub(crate) enum IfHanging {
 }
 
 impl CallerWatch {
-    /// Waits until the caller has left. The arguments are those of a [`RemoteCaller`].
+    /// Waits until the caller has left. The first arguments are those of a [`RemoteCaller`].
     #[inline]
     pub(crate) fn poll_caller(
         &mut self,
         cancel: &CancelToken,
         waits_until: Option<Instant>,
+        method: &MethodInfo,
         system: &impl ActorSystem,
         cx: &mut Context<'_>,
     ) -> Poll<()> {
@@ -97,7 +99,7 @@ impl CallerWatch {
         if let Some(statistics) = system.statistics() {
             push_and_tidy(&mut lock(&statistics.abandoned.tokens), cancel.clone(), CancelToken::is_in_use);
         }
-        self.expiry = Expiry::Timer(system.sleep_until(after(system.settings().time_to_finish())));
+        self.expiry = Expiry::Timer(system.sleep_until(after(time_to_finish(method, system))));
         Poll::Ready(())
     }
 
@@ -135,9 +137,14 @@ pub(crate) fn limit_reply<S: ActorSystem>(
 ) -> BoxFuture<'static, ()> {
     let mut watch = CallerWatch::default();
     Box::pin(poll_fn(move |cx| {
-        ready!(watch.poll_caller(&caller.cancel, caller.waits_until, &system, cx));
+        ready!(watch.poll_caller(&caller.cancel, caller.waits_until, method, &system, cx));
         watch.poll_limit(&caller.cancel, method, IfHanging::Drop, &system, cx)
     }))
+}
+
+/// Returns for how long a method may run after its caller has left. One that has declared a longer timeout does not hang within that.
+fn time_to_finish(method: &MethodInfo, system: &impl ActorSystem) -> Duration {
+    system.settings().time_to_finish().max(method.timeout().unwrap_or_default())
 }
 
 /// Logs a method that hangs, once a minute for each method.
@@ -145,7 +152,7 @@ fn report(system: &impl ActorSystem, method: &'static MethodInfo, if_hanging: If
     static WITHOUT_STATISTICS: LogLimit = LogLimit::new();
     let lines = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.abandoned.lines);
     let Some(line) = lines.admit(method.name()) else { return };
-    let time = system.settings().time_to_finish();
+    let time = time_to_finish(method, system);
     let consequence = match if_hanging {
         IfHanging::Drop => "so it is dropped; mark it `complete` to let it finish, or",
         IfHanging::Warn => "and holds up its actor; give its waits a timeout, or mark it",

@@ -15,7 +15,7 @@ use tracing::Span;
 use super::{
     deadline::Expiry,
     enqueue::{EnqueueMode, WhenFull},
-    frame::in_method,
+    frame::{in_method, note_effect},
     overdue::limit_message,
     parts::CallParts,
     result_to::Receiver,
@@ -228,6 +228,7 @@ fn send<M: Method<A>, A: ?Sized + Callable>(
     args: M::Args,
     options: &mut CallOptions,
 ) -> Result<(), FailureOf<A>> {
+    note_effect();
     if const { M::INFO.is_local() } && !target.is_resident() {
         return Err(refused(target, info_of!(M, A)));
     }

@@ -40,18 +40,19 @@ impl Repliers {
 
 /// Notes that an actor has replied to the running method, if there is one.
 #[inline]
-pub(super) fn note_reply(actor: &impl Hash) {
+pub(crate) fn note_reply(actor: &impl Hash) {
     with_open_scope(|scope| scope.nested_calls().repliers.add(hash_of(actor)));
 }
 
 /// Counts a call that is just being made, and marks it if it is a follow-up.
 #[inline]
-pub(super) fn mark_follow_up(header: &mut Header, actor: &impl Hash) {
+pub(crate) fn mark_follow_up(header: &mut Header, actor: &impl Hash) {
     let Some(caller) = &header.parent else { return };
     let calls = caller.nested_calls();
     let is_of_request = calls.count_made() < REQUEST_CALLS_MAX || caller.deadline() == header.deadline;
     if is_of_request && calls.repliers.contains(hash_of(actor)) {
-        header.set_follow_up();
+        header.is_follow_up = true;
+        header.may_begin_late = true;
     }
 }
 

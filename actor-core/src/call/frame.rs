@@ -233,7 +233,7 @@ pub(crate) fn with_open_scope(look: impl FnOnce(&CallScope)) {
     }
 }
 
-/// Notes that a call of the running method has run, or is in flight.
+/// Notes that a call or a message of the running method has run, or is in flight.
 #[inline]
 pub(crate) fn note_effect() {
     #[inline(never)]

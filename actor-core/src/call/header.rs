@@ -64,13 +64,6 @@ impl Header {
         self.overtime_ms = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
     }
 
-    /// Marks the call as a follow-up.
-    #[inline]
-    pub(crate) fn set_follow_up(&mut self) {
-        self.is_follow_up = true;
-        self.may_begin_late = true;
-    }
-
     /// Returns the times until the caller stops waiting for a method that has begun.
     #[inline]
     #[must_use]
@@ -207,10 +200,9 @@ impl Header {
         correct(&mut links, &mut rare);
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
         self.parent = CallScope::from_links(links, peer).or(self.parent.take());
+        self.is_follow_up = forms::is_follow_up(chain);
         // The result of a call that takes effect once is kept only for a time after its deadline.
-        if forms::is_follow_up(chain) && rare.once.is_none() {
-            self.set_follow_up();
-        }
+        self.may_begin_late = self.is_follow_up && rare.once.is_none();
         self.rare = if rare.is_empty() { None } else { Some(Arc::new(rare)) };
         Ok(())
     }

@@ -11,7 +11,7 @@ pub(crate) mod delegated;
 pub(crate) mod direct;
 pub(crate) mod enqueue;
 pub(crate) mod erased_ref;
-mod follow_up;
+pub(crate) mod follow_up;
 pub(crate) mod forward;
 pub(crate) mod frame;
 pub(crate) mod group;

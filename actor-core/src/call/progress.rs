@@ -146,7 +146,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     /// Puts the call into the actor's mailbox, and looks for its reply once.
     #[inline(never)]
     fn enqueue(&mut self, actor: &'a ActorCell<S>, mut header: Header, cx: &mut Context<'_>) -> Ended<S> {
-        actor.accept_if_free(&mut header);
+        actor.accept_if_free(self.info, &mut header);
         // A call behind others will not have ended by the time it is queued, so its reply gets the waker at once.
         let will_wait = actor.mailbox.has_backlog();
         let waker = if will_wait { Some(cx.waker().clone()) } else { None };

@@ -321,17 +321,14 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Lets a nested call begin in its overtime if nothing is ahead of it. Its deadline may be only microseconds away, and a switch
     /// of tasks must not decide whether its method's request is finished.
     #[inline]
-    pub(crate) fn accept_if_free(&self, header: &mut Header) {
+    pub(crate) fn accept_if_free(&self, method: &'static MethodInfo, header: &mut Header) {
         if header.overtime_ms > 0 && !header.may_begin_late {
-            header.may_begin_late = self.is_free();
+            header.may_begin_late = !self.has_condition(Some(method)) && self.is_free();
         }
     }
 
     /// Returns `true` if a call would wait for nothing but a thread.
     fn is_free(&self) -> bool {
-        if self.actor_type.has_conditions {
-            return false;
-        }
         let Some(owner) = self.owner_of_jobs() else { return self.mailbox.seems_idle() };
         match owner.presence() {
             Some(presence) => self.mailbox.seems_idle() && presence.is_fresh(),

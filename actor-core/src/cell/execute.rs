@@ -217,7 +217,7 @@ fn serve<S: ActorSystem>(
     let is_post = once.as_ref().is_some_and(|once| once.is_post);
     let may_be_shed = !is_one_way && !is_post && !header.is_live() && !info.is_urgent();
     if once.is_none() {
-        cell.accept_if_free(&mut header);
+        cell.accept_if_free(info, &mut header);
     }
     let (receiver, mut parts) = caller.wait_for(header, once);
     parts.may_be_shed = may_be_shed;

@@ -55,7 +55,7 @@ impl<S: ActorSystem> ActorCell<S> {
             && let Some(ticket) = ticket
         {
             // The arguments are user data.
-            actor_wire::drop_safely(self.mailbox.withdraw(ticket));
+            actor_wire::drop_safely(self.withdraw_given_up(ticket));
         }
     }
 }

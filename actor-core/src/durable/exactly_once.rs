@@ -24,6 +24,7 @@ use crate::{
         self, CallOptions, CallStage,
         any_call::{AnyCall, MethodFacts, TypedCall},
         enqueue::EnqueueMode,
+        follow_up::{mark_follow_up, note_reply},
         frame::{note_effect, with_open_scope},
         header::Header,
         local_only::check_encodable,
@@ -293,6 +294,9 @@ async fn repeat_until_returned<S: ActorSystem>(
             options.open_elsewhere(system, info)?
         }
     };
+    mark_follow_up(&mut header, id);
+    // Its result is kept only for a time after its deadline.
+    header.may_begin_late = false;
     let mut deadline = header.end();
     let given = by.map(|by| given_id(by, callee, info, repeated)).transpose()?;
     #[cfg_attr(not(feature = "keys"), expect(unused_mut))]
@@ -325,6 +329,7 @@ async fn repeat_until_returned<S: ActorSystem>(
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
         let Err(error) = ended else {
+            note_reply(id);
             if let Some(thrown) = repeated.call().result().thrown() {
                 count_thrown(callee, info, thrown);
             }

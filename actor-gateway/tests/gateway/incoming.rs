@@ -91,7 +91,7 @@ impl Shop {
     }
 
     /// Runs until its caller gives up.
-    #[distributed]
+    #[distributed(cancellable)]
     async fn wait(&self) {
         let _on_drop = OnDrop(self.ended.clone());
         self.begun.notify_one();

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_wire::{FOR_EVER, Instant, SystemError, compression::Compression, forms::is_follow_up, later};
+use actor_wire::{FOR_EVER, Instant, SystemError, compression::Compression, later};
 use bytes::Bytes;
 
 use super::{METHODS_LENGTH_MAX, STREAMS_BYTES_MAX, Session, keep_earlier};
@@ -74,8 +74,8 @@ impl Session {
             }
             Some(total) => {
                 let chunk = self.agreed.chunk_length_max;
-                // A follow-up does not expire. Its caller cancels it.
-                let time = if is_follow_up(request.chain) { self.limits.call_deadline_max } else { remaining };
+                // The caller of a nested call may wait for longer, and cancels it.
+                let time = if request.chain.is_empty() { remaining } else { self.limits.call_deadline_max };
                 let expires = later(now, time);
                 let head = (inbound_call(request, method, remaining, compression, Bytes::new()), expires);
                 let partial = Partial::begin(head, cost, now, (request.payload, total), chunk, &self.buffered)?;

@@ -6,8 +6,7 @@ use actor_wire::{Instant, Outcome, SystemError, later};
 
 use super::{Session, keep_earlier};
 use crate::{
-    assembly::Assembly, close::CloseReason, event::CallKey, flights::FlightStage, frame::Frame, keepalive::Keepalive,
-    request::CallState,
+    assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, keepalive::Keepalive, request::CallState,
 };
 
 /// If the owner is later than this, it has not been running.
@@ -180,17 +179,11 @@ impl Session {
         }
     }
 
-    /// Lets an overdue call go on if it has an overtime, and the peer may have begun it. Returns `true` then.
+    /// Lets an overdue call go on if it has an overtime, and is on its way or a follow-up. Returns `true` then.
     fn goes_on_in_overtime(&mut self, key: CallKey) -> bool {
         let Some(entry) = self.calls.get_mut(key) else { return false };
-        let is_sent = match entry.state {
-            CallState::Begun { slot } => {
-                self.flights.get_mut(slot).is_some_and(|flight| flight.stage == FlightStage::Sent)
-            }
-            CallState::Answered { .. } => true,
-            CallState::Waiting(_) | CallState::Free { .. } => false,
-        };
-        if entry.overtime.ms == 0 || !(is_sent || entry.overtime.is_follow_up) {
+        let is_waiting = matches!(entry.state, CallState::Waiting(_));
+        if entry.overtime.ms == 0 || (is_waiting && !entry.overtime.is_follow_up) {
             return false;
         }
         if let Some(deadline) = self.calls.begin_overtime(key) {

@@ -34,7 +34,7 @@ struct Shop {
 
 #[distributed_actor]
 impl Shop {
-    #[distributed(complete)]
+    #[distributed]
     async fn order(&mut self, books: u32) -> String {
         match self.stock.take(books).await {
             Ok(left) => format!("{books} sold, {left} left"),

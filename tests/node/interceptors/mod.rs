@@ -81,7 +81,7 @@ impl Till {
         self.0.push(number);
     }
 
-    #[distributed(idempotent)]
+    #[distributed(idempotent, cancellable)]
     async fn read(&self, number: u32, time: Duration) -> usize {
         self.0.push(number);
         sleep(time).await;

@@ -60,6 +60,11 @@ impl Stuck {
         self.clone().hang().await;
     }
 
+    #[distributed(timeout = std::time::Duration::from_secs(200))]
+    async fn long(&self) {
+        self.clone().hang().await;
+    }
+
     #[distributed]
     fn later(&mut self) -> Delegated<()> {
         Delegated::new(self.clone().hang())
@@ -115,6 +120,16 @@ async fn a_method_that_hangs_is_dropped_or_reported_three_timeouts_after_its_rem
             assert_eq!(lines.len(), if is_remote { warnings } else { 0 }, "{method}: {}", log.text());
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_method_is_not_dropped_within_the_timeout_that_it_has_declared() {
+    let [server, client] = Network::seeded(1).nodes().await;
+    let stuck = Stuck::new();
+    let near = server.spawn(stuck.clone());
+    client.resolve::<Stuck>(near.id()).unwrap().long().timeout(SECOND).await.unwrap_err();
+    sleep(300 * SECOND).await;
+    assert_eq!(stuck.events(), [("dropped", 201)]);
 }
 
 #[tokio::test(start_paused = true)]

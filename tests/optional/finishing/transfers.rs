@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_testkit::{LoopbackSystem, Network, seeds};
-use distributed_actor::{ActorRef, CallError, MemoryStore, Node, Outcome, SystemError, distributed_actor};
+use distributed_actor::{ActorRef, Bytes, CallError, MemoryStore, Node, Outcome, SystemError, distributed_actor};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
@@ -32,6 +32,11 @@ macro_rules! bank {
             }
 
             #[distributed]
+            fn add_with_receipt(&mut self, cents: i64, _receipt: Bytes) {
+                self.balance += cents;
+            }
+
+            #[distributed]
             fn balance(&self) -> i64 {
                 self.balance
             }
@@ -50,6 +55,12 @@ macro_rules! bank {
             async fn transfer(&self, time: Duration) -> Result<(), CallError> {
                 self.from.add(-1, time).await?;
                 self.to.add(1, time).await
+            }
+
+            #[distributed]
+            async fn transfer_with_receipt(&self, time: Duration) -> Result<(), CallError> {
+                self.from.add(-1, time).await?;
+                self.to.add_with_receipt(1, vec![7; 200_000].into()).await
             }
 
             #[distributed]
@@ -112,6 +123,19 @@ async fn no_timeout_leaves_a_transfer_between_idle_accounts_half_done() {
             assert_eq!(balances, (-i64::from(timeout), i64::from(timeout)), "seed {seed}");
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_deposit_that_is_on_its_way_at_the_deadline_arrives() {
+    let network = Network::seeded(1);
+    network.latency(2 * MS);
+    let (reference, bank, _nodes) = open_bank(&network, 3).await;
+    for timeout in 20..=45 {
+        let _ = reference.transfer_with_receipt(20 * MS).timeout(timeout * MS).await;
+        sleep(SECOND).await;
+        assert_eq!(bank.from.balance().await.unwrap() + bank.to.balance().await.unwrap(), 0, "{timeout} ms");
+    }
+    assert_eq!(bank.to.balance().await, Ok(26));
 }
 
 #[tokio::test(start_paused = true)]
@@ -209,6 +233,7 @@ impl Latecomer {
         for step in steps {
             let result = match &*step {
                 "add" => self.0.add(1, MS).await,
+                "send" => self.0.add(1, MS).send().map_err(CallError::System),
                 "hang" => self.0.add(1, 20 * SECOND).await,
                 "look" => self.0.balance().await.map(drop),
                 "read" => self.1.read().await,
@@ -237,7 +262,8 @@ async fn a_method_makes_calls_after_its_deadline_only_to_finish_its_work() {
         let kept = (home.spawn(Account::default()), home.spawn(Reader));
         let late =
             node.spawn(Latecomer(node.resolve(kept.0.id()).unwrap(), node.resolve(kept.1.id()).unwrap(), vec![]));
-        let cases: [(&str, &[_]); 8] = [
+        let cases: [(&str, &[_]); 9] = [
+            ("send 2 add", &[(0, None), (2, None)]),
             ("2 add add", &[(2, REFUSED), (2, REFUSED)]),
             ("add 2 add", &[(0, None), (2, None)]),
             ("look 2 add", &[(0, None), (2, None)]),

@@ -47,6 +47,7 @@ impl Interceptor for Login {
         match call.credential().unwrap() {
             "hangs" => pending().await,
             "cached" => {}
+            "far" => sleep(900 * MS).await,
             ms => self.0.query(ms.parse::<u32>().unwrap() * MS).await,
         }
         Ok(call.run().await)
@@ -181,6 +182,22 @@ async fn logins_that_hang_get_no_call_of_others_refused() {
             records.iter().filter(|call| call.result.is_err()).map(|call| (call.made, call.took)).collect();
         assert_eq!(failed, [], "seed {seed}");
         assert_eq!(scene.server.health(), [], "seed {seed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_impatient_or_hanging_login_among_slow_ones_gets_no_call_refused() {
+    for (token, timeout, rate) in [("far", 200 * MS, 50.0), ("hangs", 200 * MS, 50.0), ("hangs", SECOND, 2.0)] {
+        let scene = scene(0).await;
+        let phases = [(20 * SECOND, rate)];
+        let odd = async {
+            for _ in 0..5 {
+                sleep(3 * SECOND).await;
+                (scene.call)(token.into(), 0, timeout).await.unwrap_err();
+            }
+        };
+        let (records, ()) = tokio::join!(offer(1, &phases, |_, _| (scene.call)("far".into(), 0, SECOND)), odd);
+        assert!(records.iter().all(|call| call.result.is_ok()), "{token}, {timeout:?}");
     }
 }
 

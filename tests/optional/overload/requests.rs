@@ -9,7 +9,8 @@ use actor_testkit::{Network, RawPeer, seeds};
 use actor_transport::protocol::{Frame, HelloConfig};
 use actor_wire::OnDrop;
 use distributed_actor::{
-    ActorId, ActorRef, Context, Limits, Node, NodeBuilder, NodeId, Outcome, SpawnOptions, distributed_actor,
+    ActorId, ActorRef, CallError, Context, Limits, MemoryStore, Node, NodeBuilder, NodeId, Outcome, SpawnOptions,
+    distributed_actor,
     intercept::{Ended, Intercepted, Interceptor, Rejection},
     transport::MemoryTransport,
 };
@@ -17,7 +18,7 @@ use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    Kind, MS, Plain, SECOND, Service, is_refused,
+    Hot, Kind, MS, Plain, SECOND, Service, is_refused,
     traffic::{CAPACITY, offer},
     with_queue_time,
 };
@@ -325,6 +326,49 @@ async fn a_job_of_such_requests_gets_no_more_refusals_some_time_after_an_overloa
     let last_failure = tokio::join!(scene.offer(case, 3.0, 3 * SECOND), job).1.into_iter().max().unwrap();
     assert!((3 * SECOND..40 * SECOND).contains(&last_failure), "{last_failure:?}");
     assert_eq!(scene.nodes[0].health(), []);
+}
+
+/// Changes an entity four times, and counts the requests that have begun and those that are whole.
+#[derive(Clone)]
+struct Clerk(ActorRef<Hot>, Arc<Mutex<(u32, u32)>>);
+
+#[distributed_actor]
+impl Clerk {
+    #[distributed]
+    async fn book(&self) -> Result<(), CallError> {
+        self.0.work(5).exactly_once().await?;
+        self.1.lock().unwrap().0 += 1;
+        for _ in 1..4 {
+            self.0.work(5).exactly_once().await?;
+        }
+        self.1.lock().unwrap().1 += 1;
+        Ok(())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_overloaded_entity_refuses_only_the_first_of_the_calls_that_take_effect_once() {
+    for is_remote in [false, true] {
+        let network = Network::seeded(1);
+        let host = network.node_with(|node| node.entities::<Hot>(MemoryStore::new())).await;
+        let front = if is_remote { network.node().await } else { host.clone() };
+        let counts = Arc::<Mutex<(u32, u32)>>::default();
+        let clerk = front.spawn_cloned(Clerk(front.entity("hot"), counts.clone()));
+        let phases = [(20 * SECOND, 150.0)];
+        let load = offer(1, &phases, |_, _| {
+            let clerk = clerk.clone();
+            async move { clerk.book().timeout(SECOND).await.map_err(|_| Outcome::Unknown) }
+        });
+        let settle = async {
+            sleep(5 * SECOND).await;
+            *counts.lock().unwrap()
+        };
+        let (_, before) = tokio::join!(load, settle);
+        let (begun, whole) = *counts.lock().unwrap();
+        let (begun, whole) = (f64::from(begun - before.0), f64::from(whole - before.1));
+        println!("remote: {is_remote}, {whole} of {begun} are whole");
+        assert!(whole >= 0.95 * begun && whole >= 0.7 * 15.0 * 50.0, "remote: {is_remote}, {whole} of {begun}");
+    }
 }
 
 /// Makes some calls to the first of two actors, and returns whether its call to the second one was refused.

@@ -134,9 +134,14 @@ impl<S: ActorSystem> Drop for Approach<S> {
         if let Some(begun_at) = self.begun_at.get() {
             return cell.overload().entrances.of(self.passing).end(now.saturating_duration_since(*begun_at));
         }
-        let was_queued = cell.overload().entrances.of(self.passing).leave(self.place, now);
         let is_cancelled = true;
-        if was_queued && self.arrival.is_missed(now, is_cancelled) {
+        let (_, timeout) = self.arrival.wait_and_timeout(now);
+        let mut overload = cell.overload();
+        let entrance = overload.entrances.of(self.passing);
+        let is_miss =
+            entrance.leave(self.place) && self.arrival.is_missed(now, is_cancelled) && entrance.expire(timeout, now);
+        drop(overload);
+        if is_miss {
             cell.report_miss(self.arrival, now);
         }
     }

@@ -10,6 +10,9 @@ use std::{collections::BTreeSet, time::Duration};
 
 use actor_wire::{Instant, later};
 
+/// If fewer calls in a row run out of time, their own logins may hang.
+const EXPIRED_MIN: u32 = 4;
+
 /// The calls that are on their way to one actor.
 #[derive(Default)]
 pub(super) struct Entrance {
@@ -18,6 +21,8 @@ pub(super) struct Entrance {
     last_number: u64,
     begun: u64,
     pace: Option<Pace>,
+    /// How many calls have run out of time since the latest one has begun.
+    expired: u32,
     /// How long the method that has ended last has taken. It may have waited for the same database as its login.
     method_time: Duration,
 }
@@ -27,6 +32,8 @@ pub(super) struct Entrance {
 struct Pace {
     /// The time from one call's begin to the next, while the latest one has waited.
     interval: Duration,
+    /// How long the latest call has waited.
+    wait: Duration,
     /// The shortest wait so far, which interceptors take even without a queue.
     shortest_wait: Duration,
     /// Set if the latest call had waited for half of its time, to one timeout after its begin.
@@ -68,7 +75,9 @@ impl Entrance {
         }
         while self.waiting.pop_first().is_some_and(|first| first < place.number) {}
         let begun_meanwhile = u32::try_from(self.begun - place.begun_before).unwrap_or(u32::MAX);
+        self.expired = 0;
         self.pace = Some(Pace {
+            wait: waited,
             interval: waited / begun_meanwhile,
             shortest_wait: self.pace.map_or(waited, |pace| pace.shortest_wait.min(waited)),
             late_until: if waited >= timeout / 2 { Some(later(now, timeout)) } else { None },
@@ -80,9 +89,18 @@ impl Entrance {
         self.method_time = method_time;
     }
 
-    /// Notes that a call has ended without having begun. Returns `true` if it has stood in a queue whose calls begin late.
-    pub(super) fn leave(&mut self, place: Place, now: Instant) -> bool {
-        let was_waiting = self.waiting.remove(&place.number);
-        was_waiting && self.pace.and_then(|pace| pace.late_until).is_some_and(|until| now <= until)
+    /// Notes that a call has ended without having begun. Returns `false` if it was overtaken.
+    pub(super) fn leave(&mut self, place: Place) -> bool {
+        self.waiting.remove(&place.number)
+    }
+
+    /// Notes that a waiting call with this `timeout` has run out of time. Returns `true` if that is due to a growing queue.
+    pub(super) fn expire(&mut self, timeout: Duration, now: Instant) -> bool {
+        let is_late = |pace: Pace| pace.late_until.is_some_and(|until| now <= until) && pace.wait < timeout;
+        if !self.pace.is_some_and(is_late) {
+            return false;
+        }
+        self.expired = self.expired.saturating_add(1);
+        self.expired >= EXPIRED_MIN
     }
 }

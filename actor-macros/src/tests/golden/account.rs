@@ -820,10 +820,9 @@ const _: () = {
             signature: "(Vec<String>, String) -> Result<u64, String>",
             is_async: true,
             uses_context: false,
-            completes: match __OWN_IMPL.completes {
-                ::core::option::Option::Some(__it) => __it,
-                _ => false,
-            },
+            completes: ::core::matches!(
+                __OWN_IMPL.completes, ::core::option::Option::Some(true)
+            ),
             is_urgent: false,
             constructs: false,
             is_exclusive: false,
