@@ -148,7 +148,6 @@ pub mod __watchdog {
 /// Items with which a node runs interceptors. Do not use them directly.
 #[doc(hidden)]
 pub mod __intercept {
-    pub use crate::cell::overload::Passing;
     pub use crate::intercept::{
         interception::{Attempt, Directory, InterceptedCall, Interception, Observer, Step, TargetName, Waiting},
         interceptor::{InterceptingSystem, Interceptors},

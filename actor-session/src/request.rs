@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BinaryHeap, sync::Arc, task::Waker, time::Duration};
 
-use actor_wire::{EncodeBuffer, Instant, SystemError, forms::is_follow_up, later};
+use actor_wire::{EncodeBuffer, Instant, SystemError, later};
 use bytes::Bytes;
 
 use super::{
@@ -73,26 +73,11 @@ pub(crate) struct CallEntry {
     pub(crate) deadline: Instant,
     pub(crate) timeout: Duration,
     /// What is added to both if the call may still be answered at its deadline.
-    pub(crate) overtime: Overtime,
+    pub(crate) overtime_ms: u32,
     pub(crate) waker: Option<Waker>,
     /// The recipient of a short reply, if the caller waits outside the session.
     pub(crate) recipient: Option<Arc<dyn Recipient>>,
     pub(crate) state: CallState,
-}
-
-/// The time that a nested call has after its deadline.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Overtime {
-    pub(crate) ms: u32,
-    /// `true` if the call may also be sent in that time.
-    pub(crate) is_follow_up: bool,
-}
-
-impl Overtime {
-    #[inline(always)]
-    pub(crate) fn of(call: &OutgoingCall<'_>) -> Self {
-        Self { ms: call.overtime_ms, is_follow_up: call.overtime_ms > 0 && is_follow_up(call.chain) }
-    }
 }
 
 impl CallEntry {
@@ -139,8 +124,7 @@ impl Calls {
         self.generation = self.generation.wrapping_add(1);
         self.live = self.live.saturating_add(1);
         let generation = self.generation;
-        let timeout = call.timeout;
-        let overtime = Overtime::of(call);
+        let &OutgoingCall { timeout, overtime_ms, .. } = call;
         if self.expiries.is_some() {
             self.add_expiry(Expiry { deadline, generation, index: self.free });
         }
@@ -152,7 +136,7 @@ impl Calls {
             entry.generation = generation;
             entry.deadline = deadline;
             entry.timeout = timeout;
-            entry.overtime = overtime;
+            entry.overtime_ms = overtime_ms;
             entry.state = state;
             entry.recipient = recipient;
             return CallKey { index, generation };
@@ -164,7 +148,7 @@ impl Calls {
         if self.entries.is_empty() {
             self.entries.reserve_exact(1);
         }
-        self.entries.push(CallEntry { generation, deadline, timeout, overtime, waker: None, recipient, state });
+        self.entries.push(CallEntry { generation, deadline, timeout, overtime_ms, waker: None, recipient, state });
         CallKey { index, generation }
     }
 
@@ -248,7 +232,7 @@ impl Calls {
     /// Gives an [overdue](Self::overdue) call its overtime. Returns its new deadline.
     pub(crate) fn begin_overtime(&mut self, key: CallKey) -> Option<Instant> {
         let entry = self.get_mut(key)?;
-        let overtime = Duration::from_millis(std::mem::take(&mut entry.overtime).ms.into());
+        let overtime = Duration::from_millis(std::mem::take(&mut entry.overtime_ms).into());
         entry.timeout = entry.timeout.saturating_add(overtime);
         entry.deadline = later(entry.deadline, overtime);
         let deadline = entry.deadline;

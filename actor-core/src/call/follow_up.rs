@@ -47,10 +47,17 @@ pub(crate) fn note_reply(actor: &impl Hash) {
 /// Counts a call that is just being made, and marks it if it is a follow-up.
 #[inline]
 pub(crate) fn mark_follow_up(header: &mut Header, actor: &impl Hash) {
+    if header.parent.is_some() {
+        mark_nested(header, hash_of(actor));
+    }
+}
+
+#[inline(never)]
+fn mark_nested(header: &mut Header, actor: u32) {
     let Some(caller) = &header.parent else { return };
     let calls = caller.nested_calls();
     let is_of_request = calls.count_made() < REQUEST_CALLS_MAX || caller.deadline() == header.deadline;
-    if is_of_request && calls.repliers.contains(hash_of(actor)) {
+    if is_of_request && calls.repliers.contains(actor) {
         header.is_follow_up = true;
         header.may_begin_late = true;
     }

@@ -233,6 +233,12 @@ pub(crate) fn with_open_scope(look: impl FnOnce(&CallScope)) {
     }
 }
 
+/// Returns `true` if this thread polls a method that can make calls of its own.
+#[inline]
+pub(super) fn has_frame() -> bool {
+    MODE.get().has(HAS_FRAME)
+}
+
 /// Notes that a call or a message of the running method has run, or is in flight.
 #[inline]
 pub(crate) fn note_effect() {

@@ -64,6 +64,19 @@ impl Header {
         self.overtime_ms = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
     }
 
+    /// Returns when the caller stops waiting for a method that has begun.
+    #[inline]
+    #[must_use]
+    pub(crate) fn reply_deadline(&self) -> Option<Instant> {
+        if self.overtime_ms == 0 { self.deadline } else { self.times_with_overtime().deadline }
+    }
+
+    /// Returns when a call that has not begun fails.
+    #[inline]
+    pub(crate) fn begin_deadline(&self) -> Option<Instant> {
+        if self.may_begin_late { self.reply_deadline() } else { self.deadline }
+    }
+
     /// Returns the times until the caller stops waiting for a method that has begun.
     #[inline]
     #[must_use]
@@ -78,6 +91,7 @@ impl Header {
         if self.may_begin_late { self.times_to_reply() } else { self.times() }
     }
 
+    #[inline(never)]
     fn times_with_overtime(&self) -> Self {
         let overtime = self.overtime();
         let timeout = self.timeout.saturating_add(overtime);

@@ -12,13 +12,13 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{Instant, Unexecuted, later, lock};
+use actor_wire::{Instant, Unexecuted, later, lock, now};
 
 use super::{
     follow_up::Repliers,
     frame::{in_method, with_open_scope},
 };
-use crate::{CallScope, MethodInfo, Settings, SystemError};
+use crate::{CallScope, Header, MethodInfo, Outcome, Settings, SystemError};
 
 /// How many calls that have not run a method remembers, for the texts of their errors.
 const UNEXECUTED_MAX: usize = 8;
@@ -75,9 +75,33 @@ impl NestedCalls {
     }
 }
 
-/// Returns the time within which a call of `caller` has to begin, if its own timeout is `own`. Zero refuses the call.
-#[inline]
-pub(super) fn time_to_begin(caller: &CallScope, own: Duration, now: Instant, settings: &Settings) -> Duration {
+/// Makes the header of a call of `caller`, whose own timeout is `own`. Fails if no time is left, or if the chain of calls is too long.
+#[inline(never)]
+pub(super) fn open(
+    caller: CallScope,
+    own: Duration,
+    ends_at_deadline: &dyn Fn() -> bool,
+    settings: &Settings,
+) -> Result<Header, SystemError> {
+    let now = now();
+    let timeout = time_to_begin(&caller, own, now, settings);
+    if timeout.is_zero() {
+        return Err(SystemError::Deadline { after: timeout, outcome: Outcome::NotExecuted });
+    }
+    let limit = settings.chain_length_max;
+    if caller.depth() >= limit {
+        return Err(SystemError::ChainTooLong { limit });
+    }
+    let has_overtime = timeout < own && !caller.is_cancellable() && !ends_at_deadline();
+    let mut header = Header { timeout, deadline: Some(now + timeout), parent: Some(caller), ..Header::default() };
+    if has_overtime {
+        header.set_overtime(own - timeout);
+    }
+    Ok(header)
+}
+
+/// Returns the time within which a call of `caller` has to begin. Zero refuses the call.
+fn time_to_begin(caller: &CallScope, own: Duration, now: Instant, settings: &Settings) -> Duration {
     match caller.deadline() {
         None => own,
         Some(deadline) if now < deadline => own.min(deadline - now),

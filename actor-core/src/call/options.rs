@@ -11,7 +11,7 @@ use super::{
     frame::{current_metadata, current_trace, has_trace_or_metadata},
     header::Header,
     metadata::Metadata,
-    nested::time_to_begin,
+    nested,
     parts::Unsent,
     spans::{caller_span, message_has_span},
     stream_arguments::Parameters,
@@ -157,7 +157,7 @@ impl CallOptions {
 
     /// Makes the header, from the clock and the current scope.
     pub(crate) fn open(&self, system: &impl ActorSystem) -> Result<Header, SystemError> {
-        self.open_within(system, self.timeout_on(system.settings()))
+        self.open_within(system, self.timeout_on(system.settings()), &|| false)
     }
 
     /// Opens a call of a local actor, which may have a timeout of its own.
@@ -175,20 +175,14 @@ impl CallOptions {
         } else {
             self.timeout_on(settings)
         };
-        let mut header = self.open_within(&actor.system, timeout)?;
-        if header.overtime_ms > 0 && (method.is_idempotent() || actor.ending_of(method) == MethodEnding::Cancellable) {
-            header.overtime_ms = 0;
-        }
-        Ok(header)
+        let ends_at_deadline = || method.is_idempotent() || actor.ending_of(method) == MethodEnding::Cancellable;
+        self.open_within(&actor.system, timeout, &ends_at_deadline)
     }
 
     /// Opens a call of an actor on another node.
     pub(crate) fn open_elsewhere(&self, system: &impl ActorSystem, method: &MethodInfo) -> Result<Header, SystemError> {
-        let mut header = self.open(system)?;
-        if method.is_idempotent() || method.is_cancellable() {
-            header.overtime_ms = 0;
-        }
-        Ok(header)
+        let ends_at_deadline = || method.is_idempotent() || method.is_cancellable();
+        self.open_within(system, self.timeout_on(system.settings()), &ends_at_deadline)
     }
 
     /// Makes the longest timeout the default, for a call whose arguments are encoded and can hold a stream.
@@ -225,27 +219,24 @@ impl CallOptions {
         timeout.min(FOR_EVER)
     }
 
-    /// Makes the header of a call that may take `own_timeout`, and inherits the deadline of the running method. Fails if no
-    /// time is left, or if the chain of calls is too long.
+    /// Makes the header of a call that may take `timeout`. `ends_at_deadline` returns `true` if it gets no overtime as a nested call.
     #[inline(always)]
-    fn open_within(&self, system: &impl ActorSystem, own_timeout: Duration) -> Result<Header, SystemError> {
+    fn open_within(
+        &self,
+        system: &impl ActorSystem,
+        timeout: Duration,
+        ends_at_deadline: &dyn Fn() -> bool,
+    ) -> Result<Header, SystemError> {
         let settings = system.settings();
-        let parent = CallScope::current();
-        let now = now();
-        let timeout = parent.as_ref().map_or(own_timeout, |caller| time_to_begin(caller, own_timeout, now, settings));
-        if timeout.is_zero() {
-            return Err(SystemError::Deadline { after: timeout, outcome: Outcome::NotExecuted });
-        }
-        let limit = settings.chain_length_max;
-        if parent.as_ref().is_some_and(|parent| parent.depth() >= limit) {
-            return Err(SystemError::ChainTooLong { limit });
-        }
-        let is_traced = settings.propagator().is_some() || parent.as_ref().is_some_and(|it| it.trace().is_some());
-        let has_overtime = parent.as_ref().is_some_and(|caller| !caller.is_cancellable());
-        let mut header = Header { timeout, deadline: Some(now + timeout), parent, ..Header::default() };
-        if has_overtime {
-            header.set_overtime(own_timeout - timeout);
-        }
+        let header = match CallScope::current() {
+            Some(caller) => nested::open(caller, timeout, ends_at_deadline, settings)?,
+            None if timeout.is_zero() => {
+                return Err(SystemError::Deadline { after: timeout, outcome: Outcome::NotExecuted });
+            }
+            None => Header { timeout, deadline: Some(now() + timeout), ..Header::default() },
+        };
+        let is_traced =
+            settings.propagator().is_some() || header.parent.as_ref().is_some_and(|it| it.trace().is_some());
         if is_traced || self.extras.is_some() { self.complete(header, system) } else { Ok(header) }
     }
 
@@ -277,7 +268,7 @@ impl CallOptions {
         mark_follow_up(&mut header, callee.id);
         if callee.may_move_here() {
             // A stream cannot be sent twice.
-            let retry_until = if takes_stream { None } else { header.times_to_reply().deadline };
+            let retry_until = if takes_stream { None } else { header.reply_deadline() };
             self.extras.get_or_insert_default().retry_until = retry_until;
         }
         if span.is_some() {

@@ -30,12 +30,10 @@ pub(crate) struct CallParts {
     /// `true` if the call is refused when it has waited too long: see `cell/overload/`. That holds for calls with a waiting caller,
     /// except for urgent ones, posts, those of subscriptions, and those that were set aside for their condition.
     pub(crate) may_be_shed: bool,
-    /// When the call was queued, if its header does not tell: it has no deadline, or may be a repetition.
-    pub(crate) arrived: Option<Instant>,
     /// `true` if the actor limits its concurrency, and one of its running calls waits for this one, which so needs no place.
     pub(crate) is_nested: bool,
-    /// Answers a nested call of another node at its deadline, unless it has begun: see `cell/overtime.rs`.
-    pub(crate) deadline_watch: Option<Arc<dyn Listed>>,
+    /// Boxed, because the allocator is slower for parts of more than 120 bytes.
+    pub(crate) wait: Option<Box<WaitParts>>,
     /// The caller's span.
     pub(crate) span: Option<Box<tracing::Span>>,
     /// Set for a call that is to take effect once.
@@ -45,6 +43,15 @@ pub(crate) struct CallParts {
     pub(crate) purpose: Purpose,
     /// Set for a local call of an actor that can move.
     pub(crate) unsent: Option<Arc<Unsent>>,
+}
+
+/// What only some calls need for their wait.
+#[derive(Default)]
+pub(crate) struct WaitParts {
+    /// When the call was queued, if its header does not tell: it has no deadline, or may be a repetition.
+    pub(crate) arrived: Option<Instant>,
+    /// Answers a nested call of another node at its deadline, unless it has begun: see `cell/overtime.rs`.
+    pub(crate) deadline_watch: Option<Arc<dyn Listed>>,
 }
 
 /// What a job is for.
@@ -80,6 +87,12 @@ impl CallParts {
         let span = span_of_sender();
         let is_bare = header.deadline.is_none() && header.rare.is_none() && header.parent.is_none() && span.is_none();
         if is_bare { None } else { Some(Box::new(Self { header, span, ..Self::default() })) }
+    }
+
+    /// Returns when the call was queued, if its header does not tell.
+    #[inline]
+    pub(crate) fn arrived(&self) -> Option<Instant> {
+        self.wait.as_ref()?.arrived
     }
 
     /// Creates the parts of work that is not a method call.

@@ -14,7 +14,7 @@ use super::{
     direct::{Begun, InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
     follow_up::{mark_follow_up, note_reply},
-    frame::{note_effect, with_open_scope},
+    frame::{has_frame, note_effect, with_open_scope},
     header::Header,
     nested::note_unexecuted,
     overdue::limit_call,
@@ -75,20 +75,33 @@ type Ended<S> = Poll<Result<(), <S as ActorSystem>::Error>>;
 impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     #[inline]
     pub(super) fn advance(&mut self, step: Step, cx: &mut Context<'_>) -> Ended<S> {
-        let is_unexecuted =
-            |ended: &Ended<S>| matches!(ended, Poll::Ready(Err(error)) if error.outcome() == Outcome::NotExecuted);
-        let ended = match step {
-            Step::Start => self.start(StartMode::MayRunNow, cx),
-            Step::StartAndYield => self.start_and_yield(cx),
-            Step::Queue => self.start(StartMode::QueueOnly, cx),
-            Step::Wait => self.poll_waiting(cx),
-        };
-        match (step, is_unexecuted(&ended)) {
+        if has_frame() { self.advance_nested(step, cx) } else { self.take_step(step, cx) }
+    }
+
+    /// Advances a call of a method, which has to know what its calls have done.
+    #[inline(never)]
+    fn advance_nested(&mut self, step: Step, cx: &mut Context<'_>) -> Ended<S> {
+        let ended = self.take_step(step, cx);
+        let is_unexecuted = matches!(&ended, Poll::Ready(Err(error)) if error.outcome() == Outcome::NotExecuted);
+        match (step, is_unexecuted) {
             (Step::Wait, true) => with_open_scope(|scope| scope.nested_calls().remove_effect()),
             (Step::Wait, false) | (_, true) => {}
             (_, false) => note_effect(),
         }
+        if let Poll::Ready(Ok(())) = ended {
+            note_reply(self.callee.id);
+        }
         ended
+    }
+
+    #[inline(always)]
+    fn take_step(&mut self, step: Step, cx: &mut Context<'_>) -> Ended<S> {
+        match step {
+            Step::Start => self.start(StartMode::MayRunNow, cx),
+            Step::StartAndYield => self.start_and_yield(cx),
+            Step::Queue => self.start(StartMode::QueueOnly, cx),
+            Step::Wait => self.poll_waiting(cx),
+        }
     }
 
     /// Begins the call: sends it to another node, runs a short `fn` at once, or goes on with `queue`.
@@ -153,7 +166,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let (reply, mut parts) = PendingReply::new(actor, header, self.info, self.method.delegates, waker);
         parts.span = span_of_caller();
         if self.callee.may_move_here() {
-            parts.unsent = Some(self.options.expect_move(parts.header.times_to_reply().deadline));
+            parts.unsent = Some(self.options.expect_move(parts.header.reply_deadline()));
         }
         let mut queued = match self.call.enqueue(actor, reply.receiver(), parts, EnqueueMode::INLINE) {
             Ok(ticket) => QueuedCall::new(actor, reply, ticket),
@@ -196,11 +209,8 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         }
         let entered = self.options.remote_span().map(Span::enter);
         let wait = header.parent.as_ref().and_then(record_remote_wait);
-        let mut reply = limit_call(
-            system,
-            header.times_to_reply().timeout,
-            self.call.send(system, id, encoder, header, cx.waker()),
-        );
+        let timeout = if const { S::ENFORCES_DEADLINES } { header.timeout } else { header.times_to_reply().timeout };
+        let mut reply = limit_call(system, timeout, self.call.send(system, id, encoder, header, cx.waker()));
         if const { !S::Encoder::CARRIES_STREAMS } {
             reply = sent.end_unless_executed(reply);
         }
@@ -313,7 +323,6 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     /// Ends a call whose method has returned.
     #[inline]
     fn returned(&mut self) -> Ended<S> {
-        note_reply(self.callee.id);
         if let Some(thrown) = self.call.result().thrown() {
             count_thrown(self.callee, self.info, thrown);
         }

@@ -151,8 +151,9 @@ impl DelegatedCall {
         match scope.0.ending {
             MethodEnding::Complete => None,
             MethodEnding::Default if !is_cancellable && !self.has_remote_caller => None,
-            MethodEnding::Default if !is_cancellable => scope
-                .limit_reply(self.method, RemoteCaller { cancel, waits_until: self.times.times_to_reply().deadline }),
+            MethodEnding::Default if !is_cancellable => {
+                scope.limit_reply(self.method, RemoteCaller { cancel, waits_until: self.times.reply_deadline() })
+            }
             MethodEnding::Default | MethodEnding::Cancellable => {
                 Some(Box::pin(async move { cancel.unless_cancelled(Box::pin(pending())).await }))
             }

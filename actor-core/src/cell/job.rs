@@ -104,7 +104,7 @@ impl<S: ActorSystem> Envelope<S> {
     /// Returns `true` if the caller no longer waits for the call.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
         self.call().is_some_and(|call| {
-            call.header.times_to_begin().deadline.is_some_and(|deadline| deadline <= now)
+            call.header.begin_deadline().is_some_and(|deadline| deadline <= now)
                 || call.cancel.as_ref().is_some_and(CancelToken::is_cancelled)
         })
     }

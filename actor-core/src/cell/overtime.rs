@@ -26,9 +26,14 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns a watch for a call that is about to be queued, if it needs one.
     #[inline]
     pub(crate) fn deadline_watch(&self, call: &mut CallParts) -> Option<Arc<DeadlineWatch<S>>> {
+        if call.header.overtime_ms == 0 { None } else { self.watch_nested(call) }
+    }
+
+    #[inline(never)]
+    fn watch_nested(&self, call: &mut CallParts) -> Option<Arc<DeadlineWatch<S>>> {
         let header = &call.header;
         let has_found_actor_free = header.may_begin_late && (!header.is_follow_up || self.mailbox.seems_idle());
-        if header.overtime_ms == 0 || has_found_actor_free {
+        if has_found_actor_free {
             return None;
         }
         let answer = Arc::downgrade(call.answer.as_ref()?);
@@ -40,7 +45,7 @@ impl<S: ActorSystem> ActorCell<S> {
             me: me.clone(),
             timer: CancelOnDrop(CancelToken::new()),
         });
-        call.deadline_watch = Some(watch.clone());
+        call.wait.get_or_insert_default().deadline_watch = Some(watch.clone());
         Some(watch)
     }
 

@@ -137,7 +137,7 @@ fn interruption<S: ActorSystem>(
         return None;
     }
     let cancel = call.cancel.as_ref()?;
-    if watch.poll_caller(cancel, call.header.times_to_reply().deadline, method, &cell.system, cx).is_pending() {
+    if watch.poll_caller(cancel, call.header.reply_deadline(), method, &cell.system, cx).is_pending() {
         return None;
     }
     let if_hanging = if method.is_exclusive() { IfHanging::Warn } else { IfHanging::Drop };

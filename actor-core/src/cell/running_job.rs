@@ -130,7 +130,7 @@ impl RunningJob {
         measured: Option<Measured>,
     ) -> bool {
         let mut call = job.call.take();
-        if call.as_ref().is_some_and(|call| call.header.deadline.is_some() || call.arrived.is_some()) {
+        if call.as_ref().is_some_and(|call| call.header.deadline.is_some() || call.arrived().is_some()) {
             self.began = Some(now());
         }
         let began_late = call.as_ref().zip(self.began).is_some_and(|(call, now)| is_late(&call.header, now));
@@ -564,8 +564,7 @@ fn is_wanted<S: ActorSystem>(
     now: Option<Instant>,
     is_late: bool,
 ) -> Result<(), Option<SystemError>> {
-    let is_overdue =
-        is_late && call.header.times_to_begin().deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now);
+    let is_overdue = is_late && call.header.begin_deadline().zip(now).is_some_and(|(deadline, now)| deadline <= now);
     // A post is sent until it has run. If it expired, it would only lose its place in the queue.
     if is_overdue && !call.once.as_ref().is_some_and(|once| once.is_post) {
         cell.end_before_turn(call);

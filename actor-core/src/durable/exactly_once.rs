@@ -457,7 +457,7 @@ async fn call_here<S: ActorSystem>(
     let mut parts = CallParts::of_call(once.clone(), header);
     parts.once = Some(once.clone());
     parts.may_be_shed = !method.info().is_urgent();
-    parts.arrived = Some(now());
+    parts.wait.get_or_insert_default().arrived = Some(now());
     let watch = actor.deadline_watch(&mut parts);
     repeated.enqueue_copy(once.clone(), parts)?;
     if let Some(watch) = watch {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actor_wire::{Instant, Outcome, SystemError, later};
+use actor_wire::{Instant, Outcome, SystemError, forms::is_follow_up, later};
 
 use super::{Session, keep_earlier};
 use crate::{
@@ -182,8 +182,8 @@ impl Session {
     /// Lets an overdue call go on if it has an overtime, and is on its way or a follow-up. Returns `true` then.
     fn goes_on_in_overtime(&mut self, key: CallKey) -> bool {
         let Some(entry) = self.calls.get_mut(key) else { return false };
-        let is_waiting = matches!(entry.state, CallState::Waiting(_));
-        if entry.overtime.ms == 0 || (is_waiting && !entry.overtime.is_follow_up) {
+        let is_unsent_first_call = matches!(&entry.state, CallState::Waiting(pending) if !is_follow_up(&pending.chain));
+        if entry.overtime_ms == 0 || is_unsent_first_call {
             return false;
         }
         if let Some(deadline) = self.calls.begin_overtime(key) {

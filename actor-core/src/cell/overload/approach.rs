@@ -12,9 +12,8 @@ use super::{
 use crate::{ActorSystem, AnyLocal, Header, MethodInfo, SystemError, cell::ActorCell};
 
 /// How a call passes its interceptors. The two kinds have an entrance each, or cached logins would hide the queue of the others.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy)]
-pub enum Passing {
+#[derive(Clone, Copy)]
+enum Passing {
     /// No interceptor waits.
     AtOnce,
     /// The call waits in an interceptor.
@@ -50,32 +49,39 @@ pub(crate) struct Approach<S: ActorSystem> {
     begun_at: OnceLock<Instant>,
 }
 
+/// One-way messages need none of this. An option that is returned belongs in `approach` of the call's header. The call counts
+/// until its method begins, or that option is dropped.
+#[doc(hidden)]
 impl<S: ActorSystem> AnyLocal<S> {
-    /// Checks a call before its interceptors run. One-way messages need no check.
+    /// Returns `false` if a new call needs no [check](Self::check_entrance).
+    #[inline]
+    #[must_use]
+    pub fn is_overloaded(&self) -> bool {
+        self.0.mailbox.is_overloaded()
+    }
+
+    /// Checks a call before its interceptors run, and counts it as one that passes them at once.
     ///
     /// # Errors
     /// Fails if the actor is overloaded, and the call would not begin in good time.
-    #[doc(hidden)]
-    #[inline]
-    pub fn check_entrance(&self, method: &'static MethodInfo, header: &Header) -> Result<(), SystemError> {
-        if self.0.mailbox.is_overloaded() { self.0.check_entrance(method, header) } else { Ok(()) }
+    #[cold]
+    pub fn check_entrance(
+        &self,
+        method: &'static MethodInfo,
+        header: &Header,
+    ) -> Result<Option<LocalOption>, SystemError> {
+        self.0.check_entrance(method, header)?;
+        Ok(self.0.approach(method, header, Passing::AtOnce))
     }
 
-    /// Counts a call as one that approaches this actor, until its method begins or the result is dropped. That belongs in
-    /// `approach` of its header. Returns `None` if the call need not be counted.
-    #[doc(hidden)]
-    #[inline]
+    /// Counts a call that waits in an interceptor. The result replaces that of the check.
     #[must_use]
-    pub fn approach(&self, method: &'static MethodInfo, header: &Header, passing: Passing) -> Option<LocalOption> {
-        match passing {
-            Passing::AtOnce if !self.0.mailbox.is_overloaded() => None,
-            _ => self.0.approach(method, header, passing),
-        }
+    pub fn approach_after_wait(&self, method: &'static MethodInfo, header: &Header) -> Option<LocalOption> {
+        self.0.approach(method, header, Passing::AfterWait)
     }
 }
 
 impl<S: ActorSystem> ActorCell<S> {
-    #[cold]
     fn check_entrance(&self, method: &'static MethodInfo, header: &Header) -> Result<(), SystemError> {
         let Some(arrival) = self.arrival_of_first_call(method, header) else { return Ok(()) };
         let now = now();
@@ -95,7 +101,6 @@ impl<S: ActorSystem> ActorCell<S> {
         Err(SystemError::Overloaded { what: what.into() })
     }
 
-    #[inline(never)]
     fn approach(&self, method: &'static MethodInfo, header: &Header, passing: Passing) -> Option<LocalOption> {
         let arrival = self.arrival_of_first_call(method, header)?;
         let place = self.overload().entrances.of(passing).join();

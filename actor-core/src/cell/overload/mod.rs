@@ -18,15 +18,12 @@ use std::{
 
 use actor_wire::{Instant, lock, now, runtime::workers};
 
+pub use self::report::{OverloadedActor, overloaded_actors};
 pub(crate) use self::{approach::Approach, report::Overloads};
 use self::{
     approach::Entrances,
     report::{Report, report},
     rule::{Arrival, Cause, Rule},
-};
-pub use self::{
-    approach::Passing,
-    report::{OverloadedActor, overloaded_actors},
 };
 use super::{ActorCell, Envelope};
 use crate::{
@@ -93,7 +90,7 @@ impl<S: ActorSystem> ActorCell<S> {
             return None;
         }
         if call.header.deadline.is_none() {
-            call.arrived = Some(now());
+            call.wait.get_or_insert_default().arrived = Some(now());
         }
         let arrival = self.arrival_of(call)?;
         if self.mailbox.is_overloaded() {

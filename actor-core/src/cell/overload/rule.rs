@@ -47,7 +47,7 @@ pub(crate) struct Arrival {
 
 impl Arrival {
     pub(super) fn of(call: &CallParts, limit: Duration) -> Option<Self> {
-        let Some(at) = call.arrived else { return Self::of_header(&call.header, limit) };
+        let Some(at) = call.arrived() else { return Self::of_header(&call.header, limit) };
         let timeout = call.header.deadline.map_or(FOR_EVER, |deadline| deadline.saturating_duration_since(at));
         Some(Self { at, timeout, limit, is_follow_up: call.header.is_follow_up })
     }

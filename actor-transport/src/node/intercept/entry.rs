@@ -4,7 +4,7 @@
 use std::{future::poll_fn, sync::Arc, task::Poll};
 
 use actor_core::{
-    __intercept::{Attempt, InterceptedCall, Observer, Passing, Step},
+    __intercept::{Attempt, InterceptedCall, Observer, Step},
     AnyLocal, CallScope, Header, SystemError,
 };
 use tracing::{Instrument as _, Span};
@@ -53,20 +53,21 @@ async fn pass(
     actor: Option<&AnyLocal<Node>>,
 ) -> Result<LetIn, SystemError> {
     let method = call.method;
-    if let Some(actor) = actor {
-        actor.check_entrance(method, &header)?;
-    }
+    let mut approach = match actor {
+        Some(actor) if actor.is_overloaded() => actor.check_entrance(method, &header)?,
+        _ => None,
+    };
     let times = header.times();
-    let approach_by = |passing| actor?.approach(method, &times, passing);
-    let mut approach = None;
+    let mut has_waited = false;
     let mut passage = Passage::new(inner, call, header, None);
     passage.count();
     passage.remember_names();
     let mut rest = Rest { passage: Some(passage), is_waiting: true };
     let step = poll_fn(|cx| {
         let polled = rest.passage.as_mut().map_or(Poll::Pending, |passage| passage.poll(cx));
-        if polled.is_pending() && approach.is_none() {
-            approach = approach_by(Passing::AfterWait);
+        if polled.is_pending() && !has_waited {
+            has_waited = true;
+            approach = actor.and_then(|actor| actor.approach_after_wait(method, &times));
         }
         polled
     })
@@ -90,7 +91,7 @@ async fn pass(
     }
     header.with_rare(|rare| {
         rare.credential = None;
-        rare.approach = approach.or_else(|| approach_by(Passing::AtOnce));
+        rare.approach = approach;
     });
     let span = attempt.span.map_or_else(Span::none, |span| *span);
     Ok(LetIn { header, user, has_values, span, observer: attempt.observer })

@@ -12,7 +12,7 @@ use std::{
 };
 
 use actor_core::{
-    __intercept::{Attempt, Passing, Step},
+    __intercept::{Attempt, Step},
     ActorId, BoxFuture, CancelToken, Header, MethodInfo, Outcome, SystemError,
 };
 use actor_wire::{LocalOption, OnDrop};
@@ -43,6 +43,8 @@ struct ServedCall {
     waiting: Option<WaitingCall>,
     /// Set while a call that was let in waits for the peer's version of its method.
     comparing: Option<(Attempt, BoxFuture<'static, Result<CalledMethod, SystemError>>)>,
+    /// Set while the actor counts the call among those that approach it.
+    approach: Option<Box<LocalOption>>,
     /// Cancels the method, once that has begun.
     running: Option<CancelToken>,
 }
@@ -53,8 +55,6 @@ struct WaitingCall {
     callee: Result<CalledMethod, SystemError>,
     /// `true` if the call has waited, and goes to the number of a name.
     is_for_name: bool,
-    /// Set once the actor counts the call among those that approach it.
-    approach: Option<LocalOption>,
     /// Counts the arguments as memory of the peer.
     memory: Option<Box<dyn Send>>,
 }
@@ -73,12 +73,18 @@ pub(crate) fn intercept(
         _ => None,
     };
     let is_one_way = call.reply.key().is_none();
+    let mut approach = None;
     if let Some(actor) = actor
         && !is_one_way
-        && let Err(error) = actor.check_entrance(method, &call.header)
+        && actor.is_overloaded()
     {
-        call.reply.refuse(&call.header, error);
-        return None;
+        match actor.check_entrance(method, &call.header) {
+            Ok(option) => approach = option.map(Box::new),
+            Err(error) => {
+                call.reply.refuse(&call.header, error);
+                return None;
+            }
+        }
     }
     // The call's number may be that of one name, or of an entity. Only the actor's own id leads to all its names, and to its key.
     let target = actor.map_or(ActorId::new(inner.id, call.instance), |actor| *actor.actor_id());
@@ -88,8 +94,8 @@ pub(crate) fn intercept(
     let described = inner.served_call(target, method, types, call.arguments_length());
     let mut passage = Passage::new(inner, described, mem::take(&mut call.header), Some(order));
     passage.is_one_way = is_one_way;
-    let waiting = Some(WaitingCall { call, callee, is_for_name: false, approach: None, memory: None });
-    let mut served = ServedCall { passage, link: link.clone(), waiting, comparing: None, running: None };
+    let waiting = Some(WaitingCall { call, callee, is_for_name: false, memory: None });
+    let mut served = ServedCall { passage, link: link.clone(), waiting, comparing: None, approach, running: None };
     if served.poll(&mut Context::from_waker(Waker::noop())).is_ready() {
         return served.running;
     }
@@ -111,6 +117,7 @@ impl ServedCall {
                     _ => self.begin(attempt),
                 },
                 Step::Refused(error) => {
+                    self.approach = None;
                     if let Some(waiting) = self.waiting.take() {
                         waiting.call.reply.refuse(self.passage.header(), Arc::unwrap_or_clone(error));
                     }
@@ -139,7 +146,7 @@ impl ServedCall {
     #[inline]
     fn begin(&mut self, attempt: Attempt) {
         if let Some(waiting) = self.waiting.take() {
-            self.running = waiting.begin(&self.link, attempt, self.passage.header());
+            self.running = waiting.begin(&self.link, attempt, self.approach.take());
         }
         self.passage.leave_line();
     }
@@ -170,7 +177,7 @@ impl ServedCall {
             return running;
         };
         self.passage.remember_names();
-        waiting.approach = waiting.approach(self.passage.header(), Passing::AfterWait);
+        self.approach = waiting.approach_after_wait(self.passage.header());
         if let Err(error) = waiting.prepare_wait(&self.link) {
             self.refuse(error);
         }
@@ -205,12 +212,11 @@ impl ServedCall {
 }
 
 impl WaitingCall {
-    /// Has the call's actor count it until its method begins.
-    #[inline]
-    fn approach(&self, header: &Header, passing: Passing) -> Option<LocalOption> {
+    /// Has the actor count a call that waits in an interceptor, until its method begins.
+    fn approach_after_wait(&self, header: &Header) -> Option<Box<LocalOption>> {
         match &self.callee {
             Ok(CalledMethod { target: CallTarget::Actor(actor), info, .. }) if self.call.reply.key().is_some() => {
-                actor.approach(info, header, passing)
+                actor.approach_after_wait(info, header).map(Box::new)
             }
             _ => None,
         }
@@ -242,9 +248,8 @@ impl WaitingCall {
     }
 
     /// Passes the call to its actor. Returns the token that cancels it, unless it has ended.
-    fn begin(mut self, link: &Arc<PeerLink>, attempt: Attempt, arrived: &Header) -> Option<CancelToken> {
-        let approach = self.approach.take().or_else(|| self.approach(arrived, Passing::AtOnce));
-        let Self { mut call, callee, is_for_name, memory, .. } = self;
+    fn begin(self, link: &Arc<PeerLink>, attempt: Attempt, approach: Option<Box<LocalOption>>) -> Option<CancelToken> {
+        let Self { mut call, callee, is_for_name, memory } = self;
         // The decoded arguments are counted anew.
         drop(memory);
         let header = header_and_user(&attempt).and_then(|(header, user)| tie_to_user(link, header, user));
@@ -255,8 +260,8 @@ impl WaitingCall {
         match header.and_then(|header| Ok((header, callee?))) {
             Ok((header, callee)) => {
                 call.header = header;
-                if approach.is_some() {
-                    call.header.with_rare(|rare| rare.approach = approach);
+                if let Some(approach) = approach {
+                    call.header.with_rare(|rare| rare.approach = Some(*approach));
                 }
                 let _entered = attempt.span.as_deref().map(tracing::Span::enter);
                 begin(link, &callee, call)
