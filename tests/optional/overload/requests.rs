@@ -215,7 +215,7 @@ fn draw_shape(seed: u64) -> (Case, f64) {
     let timeout = [1, 3, 1, 1, 10, 30, 10][seed as usize % 7] * SECOND;
     let steps = [2, 4, 8, 2, 3, 8, 2, 6, 2, 4, 1][seed as usize % 11];
     let load = [1.5, 3.0, 10.0][seed as usize % 3];
-    (Case { steps, ..Case::draw(seed, seed / 4 % 2 == 0, timeout) }, load)
+    (Case { steps, ..Case::draw(seed, (seed / 4).is_multiple_of(2), timeout) }, load)
 }
 
 #[tokio::test(start_paused = true)]
