@@ -74,9 +74,7 @@ impl Session {
             }
             Some(total) => {
                 let chunk = self.agreed.chunk_length_max;
-                // The caller of a nested call may wait for longer, and cancels it.
-                let time = if request.chain.is_empty() { remaining } else { self.limits.call_deadline_max };
-                let expires = later(now, time);
+                let expires = later(now, remaining);
                 let head = (inbound_call(request, method, remaining, compression, Bytes::new()), expires);
                 let partial = Partial::begin(head, cost, now, (request.payload, total), chunk, &self.buffered)?;
                 slot.state = InboundState::Receiving(partial);

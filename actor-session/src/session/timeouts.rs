@@ -223,7 +223,10 @@ impl Session {
     fn refuse_overdue(&mut self, now: Instant) {
         let calls = self.inbound.incomplete().map(|(id, partial)| {
             let (call, expires) = &partial.head;
-            (id, call.remaining, *expires)
+            // The caller of a nested call may wait for longer, and cancels it.
+            let has_chain = call.ancestry.as_ref().is_some_and(|ancestry| !ancestry.chain.is_empty());
+            let overtime = if has_chain { self.limits.call_deadline_max } else { Duration::ZERO };
+            (id, call.remaining, later(*expires, overtime))
         });
         let (overdue, others): (Vec<_>, Vec<_>) = calls.partition(|(.., expires)| *expires <= now);
         self.expiry_next = others.iter().map(|(.., expires)| *expires).min();
