@@ -18,7 +18,7 @@ use super::streaming::Streaming;
 ///
 /// An actor keeps a publisher in its state. [`subscribe`](Self::subscribe) returns a stream, which a method can return.
 /// [`publish`](Self::publish) never waits: each subscriber has a queue. If a subscriber is slow and its queue is full,
-/// it misses the oldest items, or loses its subscription: see [`SlowSubscriber`].
+/// its stream ends with an error. For readings that may be missed, choose [`SlowSubscriber::Skips`].
 ///
 /// When the publisher is dropped, with its actor for example, the streams end after the items in their queues.
 ///
@@ -69,9 +69,9 @@ pub struct Publisher<T> {
 #[non_exhaustive]
 pub enum SlowSubscriber {
     /// The oldest items are dropped, so the subscriber continues with newer ones.
-    #[default]
     Skips,
     /// The subscription ends with the error `Overloaded`, after the items in the queue.
+    #[default]
     IsDropped,
 }
 
@@ -95,10 +95,10 @@ enum SubscriptionEnd {
 }
 
 impl<T> Publisher<T> {
-    /// Creates a publisher whose subscribers have queues of 1,024 items. Slow ones skip the oldest items.
+    /// Creates a publisher whose subscribers have queues of 1,024 items. One that would miss an item ends with an error.
     #[must_use]
     pub fn new() -> Self {
-        Self::with(1024, SlowSubscriber::Skips)
+        Self::with(1024, SlowSubscriber::IsDropped)
     }
 
     /// Creates a publisher with this queue length for each subscriber (at least 1).
@@ -237,7 +237,9 @@ impl<T> Stream for Subscription<T> {
             }
             Some(SubscriptionEnd::Unloaded) => Some(stopped),
             Some(SubscriptionEnd::TooSlow) => {
-                Some(SystemError::Overloaded { what: "the subscriber was too slow".into() })
+                let what = "the subscriber was too slow, and has missed items; to skip them instead, create the publisher with \
+                            `Publisher::with(length, SlowSubscriber::Skips)`";
+                Some(SystemError::Overloaded { what: what.into() })
             }
         };
         // An error is reported only once. After it, the stream just ends.
