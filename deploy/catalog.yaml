@@ -50,6 +50,8 @@ spec:
             - { name: CATALOG_TLS_CERT, value: /run/tls/tls.crt }
             - { name: CATALOG_TLS_KEY, value: /run/tls/tls.key }
             - { name: CATALOG_TLS_CA, value: /run/tls/ca.crt }
+            # For replies that slow clients have not read: a quarter of the memory limit.
+            - { name: CATALOG_OUTBOUND_BYTES_MAX, value: 128Mi }
             - { name: CONSOLE_ADDRESS, value: "$(POD_IP):7070" }
             - name: CONSOLE_TOKEN
               valueFrom: { secretKeyRef: { name: catalog, key: console-token } }

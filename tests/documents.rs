@@ -32,7 +32,6 @@ pages! {
 #[doc = include_str!("../actor-core/src/examples/downgrade.md")]
 #[doc = include_str!("../actor-core/src/examples/is_alive.md")]
 #[doc = include_str!("../actor-core/src/examples/stop.md")]
-#[doc = include_str!("../actor-core/src/examples/stop_after_queue.md")]
 #[doc = include_str!("../actor-core/src/examples/terminated.md")]
 #[doc = include_str!("../actor-core/src/examples/timeout.md")]
 #[doc = include_str!("../actor-core/src/examples/cast.md")]

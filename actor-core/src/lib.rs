@@ -107,6 +107,7 @@ pub use self::{
         draining::await_ready_work,
         options::options_of_child,
         shutdown::{Shutdown, ShutdownSteps, await_stopped},
+        stopping::StopTime,
         worker_pool::WorkerFactory,
     },
     scheduler::{
@@ -120,6 +121,7 @@ pub use self::{
     },
     system::{
         any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
+        dead_letter_log::DeadLetterLog,
         instance::find_instance_method,
         internals::Internals,
     },
@@ -188,11 +190,11 @@ pub mod __macro {
     pub use inventory;
 
     pub use crate::{
-        __error_form as error_form, __find_protocols as find_protocols, __local_error_form as local_error_form,
-        ActorRef, ActorSystem, As, BoxFuture, Call, Callable, Codec, Constructed, Constructor, ConstructorEntry,
-        Context, DeclaredOf, Delegated, DistributedActor, Entry, ExitReason, Forward, IdOf, Method, MethodInfo,
-        MethodList, Never, Parameter, Postcard, Proxy, Reply, RequirementOf, Returned, Spawn, SystemError, Target,
-        Terminated,
+        __error_form as error_form, __error_text as error_text, __find_protocols as find_protocols,
+        __local_error_form as local_error_form, ActorRef, ActorSystem, As, BoxFuture, Call, Callable, Codec,
+        Constructed, Constructor, ConstructorEntry, Context, DeclaredOf, Delegated, DistributedActor, Entry,
+        ExitReason, Forward, IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard, Proxy, Reply,
+        RequirementOf, Returned, Spawn, SystemError, Target, Terminated,
         cell::Downcast,
         cell::implementation::{
             AnyImplementation, EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation,
@@ -224,6 +226,7 @@ pub mod __macro {
                 View, Viewed,
             },
             error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
+            error_text::{NoText, Texts, first_text},
             extension::{
                 Extended, Extension, ExtensionLength, Joined, NoExtension, NoOwnImpl, OwnImplInfo, assert_extends,
             },

@@ -102,7 +102,7 @@ pub struct Limits {
     /// - A batch for more than 40 actors takes all places. While it moves, later calls wait behind it.
     ///
     /// A connection that has widened can reach the callee's limits on memory. From about 130,000 calls of all peers on, the busiest
-    /// peers are refused. Replies that the network cannot carry in time fail with `ReplyTooLarge`, and a mailbox with
+    /// peers are refused. More replies take memory at the same time, and a mailbox with
     /// `Overflow::Reject` sees more calls at once. To avoid all that, set this limit to 1,024.
     pub calls_in_flight_max: u32,
     /// Maximum number of casts on a connection, in each direction, that the receiver has not taken from its buffer.
@@ -140,18 +140,18 @@ pub struct Limits {
     /// Maximum size of the messages of these waiting calls and casts together, in bytes. Further ones fail with
     /// `Overloaded`. Default: 64 MiB. Follows four times `message_length_max`.
     pub calls_waiting_bytes_max: u64,
-    /// Maximum size of the replies that wait on this node for a peer to take them, in bytes. Further replies are
-    /// replaced by the error `ReplyTooLarge`. Default: 64 MiB. Follows four times `message_length_max`.
+    /// Size of the replies that may wait on this node for one peer before its calls are delayed, in bytes. Default: 16 MiB. Follows four
+    /// times `message_length_max`.
+    ///
+    /// Beyond it, an actor whose replies wait gets one new call of that peer for each reply that leaves. Other actors and other
+    /// peers are not delayed, and neither are `urgent` calls. Calls that have reached the actor still run, and all replies are sent.
     pub replies_waiting_bytes_max: u64,
-    /// Maximum memory for data that waits to be sent, on all connections together, in bytes. Default: 128 MiB. Follows twice
-    /// each of the two limits above.
+    /// Maximum memory for data that waits to be sent, on all connections together, in bytes. Default: 1 GiB. Follows twice
+    /// each of the two limits above. Lower it if the process has less than twice as much memory.
     ///
-    /// Beyond half of the limit, calls of methods with long replies wait before they run. Calls and casts to the nodes with the most
-    /// waiting data fail with `Overloaded`, and replies to them are replaced by the error `ReplyTooLarge`.
-    ///
-    /// The node expects a reply to be as long as the method's recent ones. If a method is slow, or has had short replies, and then
-    /// returns more than 100 MB at once, some of its calls fail with `ReplyTooLarge`. Raise this limit for such a method, or return a
-    /// stream. A call stops waiting for room after three quarters of its time, and fails if there is still none.
+    /// Beyond half of the limit, calls and casts to the nodes with the most waiting data fail with `Overloaded`. At the limit, the
+    /// node closes the connections that hold the most and have read nothing for the longest time, and logs that. Their calls fail
+    /// with `Network`. That can happen to a single batch whose replies are made faster than they are sent, and exceed the limit.
     pub outbound_bytes_per_node_max: u64,
     /// Maximum number of actors of one peer that this node watches, and of actors of this node that one peer watches.
     /// Default: 65,536.
@@ -315,14 +315,14 @@ impl Limits {
     /// Returns the maximum memory that peers can make a node with one listener use, in bytes.
     ///
     /// The sum covers the memory that all connections share, the messages for the membership, and 128 KiB for each
-    /// connection. With the default limits it is less than 1 GiB.
+    /// connection. With the default limits it is less than 2 GiB.
     ///
     /// The figure does not include the state that your methods keep, or the actors that peers may start. It counts the
     /// content of values, without spare capacity in containers and without the overhead of the allocator.
     ///
     /// ```
     /// let limits = actor_session::limits::Limits::default();
-    /// assert!(limits.peer_memory_max() < 1 << 30);
+    /// assert!(limits.peer_memory_max() < 2 << 30);
     /// ```
     #[must_use]
     pub fn peer_memory_max(&self) -> u64 {
@@ -428,6 +428,7 @@ impl Limits {
         if self.inbound_bytes_per_node_max < self.inbound_bytes_max {
             return Err(LimitsError::Order { less: "inbound_bytes_max", more: "inbound_bytes_per_node_max" });
         }
+        in_range("replies_waiting_bytes_max", self.replies_waiting_bytes_max, 1, u64::MAX)?;
         // Beyond half of this limit, each connection gets only its share.
         let least = self.message_length_max.saturating_mul(2);
         in_range("outbound_bytes_per_node_max", self.outbound_bytes_per_node_max, least, u64::MAX)?;
@@ -492,8 +493,8 @@ impl Default for Limits {
             stream_bytes_max: 256 * KIB,
             calls_waiting_max: 65_536,
             calls_waiting_bytes_max: 64 * MIB,
-            replies_waiting_bytes_max: 64 * MIB,
-            outbound_bytes_per_node_max: 128 * MIB,
+            replies_waiting_bytes_max: 16 * MIB,
+            outbound_bytes_per_node_max: 1024 * MIB,
             watches_max: 65_536,
             spawned_per_peer_max: 65_536,
             spawned_max: 1_048_576,

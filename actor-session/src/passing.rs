@@ -1,6 +1,6 @@
 //! Short messages that pass large ones which wait for credit (`docs/protocol.md`, section 5).
 //!
-//! On a long path, credit takes whole round trips to return. A short message for another actor need not wait for that: it
+//! On a long or slow path, credit takes long to return. A short message for another actor need not wait for that: it
 //! would overtake the large ones in their lanes anyway.
 
 use crate::hello::Announced;
@@ -47,15 +47,23 @@ impl Passing {
                 passed.push(instance);
                 continue;
             }
-            let bytes = self.bytes.saturating_add(cost);
             // Passing needs a large message to pass, none to the same actor, and room in the budget.
-            if passed.is_empty() || passed.contains(&instance) || bytes > agreed.inbound_bytes_max / PART {
+            if passed.is_empty() || passed.contains(&instance) || !self.take(cost, agreed) {
                 break;
             }
-            self.bytes = bytes;
             return Some(position);
         }
         None
+    }
+
+    /// Counts a message that passes. Returns `false` if the budget has no room for it.
+    pub(crate) fn take(&mut self, cost: u64, agreed: &Announced) -> bool {
+        let bytes = self.bytes.saturating_add(cost);
+        let has_room = bytes <= agreed.inbound_bytes_max / PART;
+        if has_room {
+            self.bytes = bytes;
+        }
+        has_room
     }
 
     /// Notes that a message of the queue begins to be sent. A large one renews the budget for passing messages.

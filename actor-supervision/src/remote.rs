@@ -9,7 +9,7 @@ use std::{
 };
 
 use actor_core::{
-    ActorRef, BoxFuture, DistributedActor, ErasedRef, Exit, ExitReason, IdOf, Spawn, SpawnSystem, Termination,
+    ActorRef, BoxFuture, DistributedActor, ErasedRef, Exit, ExitReason, IdOf, Spawn, SpawnSystem, StopTime, Termination,
 };
 
 use crate::child_driver::{ChildDriver, not_started, run_users_code};
@@ -66,7 +66,7 @@ where
 
     fn stop(&mut self) {
         if let Some((actor, _)) = &self.running {
-            drop(actor.stop());
+            drop(ActorRef::__stop_at(actor, StopTime::AfterMethod));
         }
     }
 

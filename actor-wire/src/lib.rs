@@ -89,7 +89,7 @@ pub use self::{
     hash::{SPLIT_MIX_STEP, hash_bytes, hash_more, mix_bits, split_mix},
     invocation::{decode_arguments, decode_with},
     lock::{lock, try_lock},
-    method_info::{MethodParts, OF_PROTOCOLS, Registered, estimate_place},
+    method_info::{ErrorText, MethodParts, OF_PROTOCOLS, Registered, estimate_place},
     panics::{OnDrop, drop_safely},
     rare_fields::{Credential, LocalOption, RareFields},
     reply::{NotResult, Probe},

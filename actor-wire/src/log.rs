@@ -89,13 +89,18 @@ impl LogLimit {
 
     /// Returns `Some` if a line about this subject may be logged now.
     pub fn admit(&self, subject: impl Hash) -> Option<LogLine> {
+        self.admit_among(LINES_MAX, subject)
+    }
+
+    /// Acts like [`admit`](Self::admit), with room for this many subjects in each period.
+    pub fn admit_among(&self, lines_max: usize, subject: impl Hash) -> Option<LogLine> {
         let now = now();
         let mut hasher = DefaultHasher::new();
         subject.hash(&mut hasher);
         let subject = hasher.finish();
         let mut logged = lock(&self.0);
         logged.latest.retain(|(_, at)| now.saturating_duration_since(*at) < PERIOD);
-        if logged.latest.len() >= LINES_MAX || logged.latest.iter().any(|(known, _)| *known == subject) {
+        if logged.latest.len() >= lines_max || logged.latest.iter().any(|(known, _)| *known == subject) {
             logged.skipped += 1;
             return None;
         }

@@ -45,11 +45,13 @@ fn a_reader_that_stops_reading_is_given_up() {
     isolated(async {
         let mut limits = Limits::default();
         limits.write_stall_max = Duration::from_millis(500);
+        limits.outbound_bytes_per_node_max = 64 * MIB as u64;
         let scene = Scene::with(limits).await;
         let mut peer = scene.peer(1).await;
         let length = varint(MIB as u64);
         for slot in 0..200 {
-            peer.send(&scene.call(slot, 0, MADE, &length)).await.unwrap();
+            // Sending fails once the connection has ended.
+            let _ = peer.send(&scene.call(slot, 0, MADE, &length)).await;
         }
         // The peer continues to send as if all were well.
         let mut most = 0;
@@ -58,7 +60,6 @@ fn a_reader_that_stops_reading_is_given_up() {
             most = most.max(scene.grown());
             sleep(Duration::from_millis(150)).await;
         }
-        // 64 MiB of replies may wait here, and half of 16 MiB may be in flight.
         assert!(most < 100 * MIB, "{most} bytes");
         drop(peer);
         scene.end().await;

@@ -125,8 +125,8 @@ async fn a_caller_that_stops_polling_holds_up_no_other_call_message_or_stop() {
                 clerk.pass(gate).send().unwrap();
                 sleep(MS).await;
             }
-            2 => drop(clerk.stop().await),
-            3 => drop(ActorRef::stop_after_queue(&clerk).await),
+            2 => drop(crate::stopping::stop_after_method(&clerk).await),
+            3 => drop(clerk.stop().await),
             _ => assert_eq!(clerk.when_local(|_| ()).await, Some(())),
         }
         assert_eq!((ended.load(SeqCst), began.elapsed() <= MS), (1, true), "{other}");

@@ -191,7 +191,7 @@ async fn messages_waiting_for_mailbox_room_become_dead_letters_when_the_actor_st
     let mut waiting = actor.note(2).cast();
     let mut called = actor.note(3).into_future();
     assert!(poll!(&mut waiting).is_pending() && poll!(&mut called).is_pending());
-    let stopped = actor.stop();
+    let stopped = crate::stopping::stop_after_method(&actor);
     keeper.gate.add_permits(1);
     waiting.await.unwrap();
     stopped.await;

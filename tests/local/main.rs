@@ -6,6 +6,8 @@
 mod block_on;
 #[path = "../support/isolated.rs"]
 mod isolated;
+#[path = "../support/stopping.rs"]
+mod stopping;
 
 mod busy;
 mod cancelling;

@@ -262,7 +262,7 @@ async fn waiting_calls_are_answered_before_the_stop_hook_runs() {
     });
     tokio::task::yield_now().await;
     let began = Instant::now();
-    let ended = worker.stop();
+    let ended = crate::stopping::stop_after_method(&worker);
     let (answer, at) = waiting.await.unwrap();
     match system(answer) {
         SystemError::ActorStopped { outcome } => assert_eq!(outcome, Outcome::NotExecuted),

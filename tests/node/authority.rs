@@ -138,7 +138,7 @@ async fn the_caller_of_a_refused_stop_is_notified() {
     let by_id: ActorRef<Guest> = peer.resolve(victim.id()).unwrap();
     let by_name: ActorRef<Guest> = peer.service(server.address(), "victim").unwrap();
     for remote in [by_id, by_name] {
-        for stop in [ActorRef::stop, ActorRef::stop_after_queue] {
+        for stop in [ActorRef::stop, crate::stopping::stop_after_method] {
             let how = timeout(Duration::from_secs(1), stop(&remote)).await.unwrap();
             assert!(matches!(&how, Terminated::NodeLost(why) if why.to_string().contains("not authorized")), "{how:?}");
         }

@@ -123,7 +123,7 @@ async fn each_call_is_checked_by_the_credential_of_its_own_reference() {
 #[tokio::test]
 async fn no_message_stream_protocol_or_operation_gets_around_the_hook() {
     let server = serve(guarded().0.trust(|_| true), "mem://?").await;
-    let (_client, shop) = client_of(&server).await;
+    let (client, shop) = client_of(&server).await;
     let mine = ActorRef::with_credential(&shop, "token of me");
     assert_refused(system(ActorRef::<dyn Till>::from(&shop).open().await), "log in first");
     assert!(ActorRef::<dyn Till>::from(&mine).open().await.unwrap());
@@ -133,9 +133,9 @@ async fn no_message_stream_protocol_or_operation_gets_around_the_hook() {
     shop.user().cast().await.unwrap();
     until(|| server.dead_letters() > 0).await;
     drop(shop.stop());
-    until(|| server.dead_letters() > 1).await;
+    until(|| client.dead_letters() > 0).await;
     assert_eq!(mine.user().await.unwrap().unwrap(), "me");
-    assert_eq!(server.dead_letters(), 2, "the refused message and the refused stop");
+    assert_eq!((server.dead_letters(), client.dead_letters()), (1, 1), "the refused message and the refused stop");
 }
 
 #[tokio::test]

@@ -181,7 +181,7 @@ async fn a_shutdown_waits_for_an_actor_that_a_hook_has_spawned_and_stopped() {
         ("pool", |ctx, writer| ctx.system().spawn_pool(1, move || writer.clone())),
     ];
     for (kind, spawn) in spawns {
-        for stop in [ActorRef::stop, ActorRef::stop_after_queue] {
+        for stop in [ActorRef::stop, crate::stopping::stop_after_method] {
             let (node, disk) = start().await;
             let late = disk.writer(kind);
             let at_stop: AtStop = Arc::new(move |ctx| {
@@ -340,12 +340,12 @@ async fn is_stopping_is_true_in_a_child_that_only_its_ended_parent_has_referred_
     parent.bear(disk.writer("abandoned")).await.unwrap().serve().send().unwrap();
     let closed = parent.bear(disk.writer("abandoned")).await.unwrap();
     closed.serve().send().unwrap();
-    drop(ActorRef::stop_after_queue(&closed));
+    drop(closed.stop());
     drop(closed);
     let kept = parent.bear(disk.writer("kept")).await.unwrap();
     kept.serve().send().unwrap();
     parent.stop().await;
-    assert_eq!(disk.flushed(), ["parent", "abandoned", "abandoned"]);
+    assert_eq!(disk.flushed(), ["abandoned", "parent", "abandoned"]);
     assert!(timeout(SECOND, kept.write()).await.is_err());
 }
 

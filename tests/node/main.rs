@@ -10,6 +10,8 @@ mod isolated;
 mod observer;
 #[path = "../support/other_process.rs"]
 mod other_process;
+#[path = "../support/stopping.rs"]
+mod stopping;
 #[path = "../support/mod.rs"]
 mod support;
 #[path = "../support/switch.rs"]

@@ -214,7 +214,7 @@ async fn a_remote_actor_is_stopped_after_the_method_that_runs() {
             async move { remote.seen().await }
         });
         tokio::task::yield_now().await;
-        let stopped = tokio::spawn(remote.stop());
+        let stopped = tokio::spawn(crate::stopping::stop_after_method(&remote));
         let (_other, fence) = worker(&server, &client).await;
         tokio::task::yield_now().await;
         fence.seen().await.unwrap();

@@ -177,7 +177,7 @@ async fn requests_to_stop_an_actor_arrive_before_the_shutdown_ends() {
         let (_network, server, client, _) = distant().await;
         let local = server.spawn(Worker::default());
         let remote: ActorRef<Worker> = client.resolve(local.id()).unwrap();
-        drop(if after_queue { ActorRef::stop_after_queue(&remote) } else { remote.stop() });
+        drop(if after_queue { remote.stop() } else { crate::stopping::stop_after_method(&remote) });
         client.shutdown().await;
         timeout(SECOND, local.terminated()).await.unwrap();
     }

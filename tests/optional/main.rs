@@ -11,6 +11,8 @@ mod block_on;
 mod isolated;
 #[path = "../support/other_process.rs"]
 mod other_process;
+#[path = "../support/stopping.rs"]
+mod stopping;
 #[path = "../support/mod.rs"]
 mod support;
 #[path = "../support/switch.rs"]
@@ -22,6 +24,7 @@ mod all_transports;
 mod client_simulation;
 mod compression;
 mod contract_protobuf;
+mod delivery;
 mod end_simulation;
 mod ending_entities;
 mod execution;

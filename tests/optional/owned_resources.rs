@@ -369,7 +369,7 @@ async fn each_item_that_was_taken_has_run_or_was_reported() {
         let items = stream::repeat_with(move || counted.fetch_add(1, SeqCst));
         let actor = node.spawn(owner(&done, |ctx| drop(ctx.attach(items, |me, _| me.work(0)))));
         actor.ping().await.unwrap();
-        ActorRef::stop_after_queue(&actor).await;
+        actor.stop().await;
         assert_eq!(u64::from(taken.load(SeqCst)), u64::from(done.load(SeqCst)) + node.dead_letters());
     }
 }

@@ -89,7 +89,7 @@ async fn a_stop_after_the_queue_unloads_an_entity_from_any_node_when_its_message
         let lamp = node.entity::<Lamp>("hall");
         lamp.switch().send().unwrap();
         lamp.switch().send().unwrap();
-        assert_eq!(ActorRef::stop_after_queue(&lamp).await, Terminated::Stopped);
+        assert_eq!(lamp.stop().await, Terminated::Stopped);
         assert_eq!(LOG.take(), ["start", "switch", "switch", "stop"]);
     }
 }
@@ -151,7 +151,7 @@ async fn a_stop_of_an_entity_that_its_node_refuses_says_so_and_unloads_nothing()
     let client = network.node().await;
     let lamp = client.entity::<Lamp>("hall");
     lamp.switch().await.unwrap();
-    for stopping in [lamp.stop(), ActorRef::stop_after_queue(&lamp)] {
+    for stopping in [lamp.stop(), crate::stopping::stop_after_method(&lamp)] {
         let how = stopping.await;
         assert!(matches!(&how, Terminated::NodeLost(lost) if lost.to_string().contains("Node::stop")), "{how:?}");
     }

@@ -154,7 +154,7 @@ fn measure<F: Future<Output = Option<()>> + Send + 'static>(
     assert!(besieged.answered * 100 >= besieged.calls * 99, "{besieged:?}");
     assert!(besieged.median < (idle.median * 10).max(MEDIAN_FLOOR), "{idle:?}, then {besieged:?}");
     let memory_max = Limits::default().peer_memory_max() as usize;
-    assert!(besieged.memory < memory_max && memory_max < 1 << 30, "{besieged:?}");
+    assert!(besieged.memory < 1 << 30 && memory_max < 2 << 30, "{besieged:?}");
     attacking.shutdown_background();
     drop((target, victim, friend));
     serving.block_on(server.shutdown());

@@ -8,7 +8,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorRef, Callable, DistributedActor, LogLimit, NodeId, OneLine, Outcome, SystemError, catch_panic,
+    ActorId, ActorRef, Callable, DistributedActor, LogLimit, NodeId, OneLine, Outcome, StopTime, SystemError,
+    catch_panic,
 };
 use actor_entity::{Claim as StoreClaim, Claimed, EntityId, Epoch, StateStore, StoreError};
 use actor_transport::Node;
@@ -375,7 +376,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
         if let Some(claim) = claim {
             claim.release();
         }
-        drop(actor.stop());
+        drop(ActorRef::__stop_at(&actor, StopTime::AfterMethod));
         // Keeps the lease until the actor has ended, so that no other member starts one before.
         while poll_end().is_pending() {
             vacancy.look(|_| Some(STILL_STOPPING.into()));

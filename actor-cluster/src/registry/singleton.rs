@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{ActorRef, DistributedActor, Termination, catch_panic};
+use actor_core::{ActorRef, DistributedActor, StopTime, Termination, catch_panic};
 use actor_transport::Node;
 use actor_wire::now;
 use tokio::{
@@ -166,7 +166,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         }
         // This node can no longer report that the actor has stopped. The others wait until its votes have expired.
         if let SingletonStage::Running { actor, .. } = self.stage {
-            drop(actor.stop());
+            drop(ActorRef::__stop_at(&actor, StopTime::AfterMethod));
         }
     }
 
@@ -207,7 +207,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
                 if let Some(claim) = claim {
                     claim.release();
                 }
-                SingletonStage::Stopping(actor.stop())
+                SingletonStage::Stopping(ActorRef::__stop_at(&actor, StopTime::AfterMethod))
             }
             SingletonStage::Running { actor, ended, claim } => {
                 shared.elect(|elections, now| elections.ask(now, &self.name));

@@ -14,7 +14,7 @@ use std::{
 use actor_wire::OnDrop;
 
 use super::{abandoned::MethodEnding, header::Header, metadata::Metadata, scope::Named, waits::Waits};
-use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
+use crate::{CallScope, MethodInfo, SystemError, TraceParent, catch_panic};
 
 // One pointer, because the processor stalls if it copies a wider value that was just written in parts.
 scoped_tls_hkt::scoped_thread_local!(static CURRENT: for<'a> &'a Current<'a>);
@@ -252,6 +252,22 @@ pub(crate) fn note_effect() {
     if MODE.get().has(HAS_FRAME) {
         note();
     }
+}
+
+/// Reports the running method, which has no caller, as a dead letter. `error` gets its description.
+#[cold]
+pub(crate) fn report_failure(error: &dyn Fn(&MethodInfo) -> Option<SystemError>) {
+    if !CURRENT.is_set() {
+        return;
+    }
+    CURRENT.with(|&Current { frame, actor }| {
+        let Some(method) = frame.method else { return };
+        match (error(method), actor, frame.scope()) {
+            (Some(error), Some(actor), _) => actor.report_failure(method, error),
+            (Some(error), None, Some(scope)) => scope.dead_letter(method, error),
+            _ => {}
+        }
+    });
 }
 
 /// Returns the waits of the actor whose method or hook this thread is polling.

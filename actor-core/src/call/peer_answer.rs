@@ -23,6 +23,8 @@ pub(crate) struct PeerAnswer<S: ActorSystem> {
     /// The system that sends the streams in a result. `None` for a node, whose handler does that.
     system: Option<S>,
     panics: PanicPolicy,
+    /// `true` for a one-way message, and for a post without a reply method.
+    pub(crate) drops_error: bool,
     has_begun: AtomicBool,
     /// Set by whichever comes first: the method's turn, or a refusal.
     is_decided: AtomicBool,
@@ -75,12 +77,13 @@ impl PanicPolicy {
 }
 
 impl<S: ActorSystem> PeerAnswer<S> {
-    pub(crate) fn new(system: &S, handler: Option<S::ResultHandler>, panics: PanicPolicy) -> Self {
+    pub(crate) fn new(system: &S, handler: Option<S::ResultHandler>, panics: PanicPolicy, drops_error: bool) -> Self {
         let system = if const { S::Encoder::CARRIES_STREAMS } { None } else { Some(system.clone()) };
         Self {
             answering: Mutex::new(handler.map(Answering::Now)),
             system,
             panics,
+            drops_error,
             has_begun: AtomicBool::new(false),
             is_decided: AtomicBool::new(false),
         }

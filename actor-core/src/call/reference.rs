@@ -17,7 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, se
 
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold,
-    IdOf, Local, NodeId, Protocol, ProtocolContext, Proxy, SystemError, Target, Terminated, Trial, WeakLocal,
+    IdOf, Local, NodeId, Protocol, ProtocolContext, Proxy, StopTime, SystemError, Target, Terminated, Trial, WeakLocal,
     call::target::ReferenceOptions,
     cell::Counted,
     lifecycle::end_listeners::Ended,
@@ -154,15 +154,18 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         }
     }
 
-    /// Asks the actor to stop, without waiting for its end.
+    /// Asks the actor to stop when it has run the calls and messages that it has accepted. Await the result to wait for its end.
     ///
-    /// The running method ends first. Calls queued behind it fail with `ActorStopped`. Await the result to wait until
-    /// the actor has ended.
+    /// [`Context::is_stopping`](crate::Context::is_stopping) is `true` from now on, and the actor's timers and streams pause. Later calls
+    /// fail with `ActorStopped`, and so do calls that still wait for their `when` condition. An actor with clients first serves them
+    /// until they have ended.
+    ///
+    /// To drop the queue, call [`Context::stop`](crate::Context::stop) in an `urgent` method, or [`kill`](Self::kill) the actor.
     ///
     /// A supervisor may restart a stopped actor. The actor has then not ended, but continues with a new state. To end
     /// such an actor, ask its supervisor.
     ///
-    /// An entity is unloaded, on whichever node it runs. Its queued calls and later ones load it again. The result is
+    /// An entity is unloaded, on whichever node it runs. Later calls load it again. The result is
     /// [`Terminated::Stopped`] once it was unloaded, or if it was not loaded.
     ///
     /// If the actor's node refuses the request, the actor goes on running. The result is then [`Terminated::NodeLost`], with the
@@ -170,11 +173,9 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// watch remote actors, but it reports no refusal.
     ///
     #[doc = include_str!("../examples/stop.md")]
+    #[doc(alias = "stop_gracefully")]
     pub fn stop(&self) -> Termination {
-        let target = self.target();
-        let Some(local) = target.as_local() else { return stop_remote(target, abilities::request_stop) };
-        local.0.stop();
-        Termination::after_stop(&local.0)
+        Self::__stop_at(self, StopTime::AfterQueue)
     }
 
     /// Waits until the actor has ended, and returns how it ended. Does not keep it alive.
@@ -254,16 +255,13 @@ fn is_guarded<A: ?Sized + Callable>(actor: &ActorRef<A>) -> bool {
 }
 
 /// Asks a remote actor to stop with `request`.
-pub(crate) fn stop_remote<A: ?Sized + Callable>(
-    target: &Target<A>,
-    request: fn(&A::System, &IdOf<A>) -> abilities::StopRequest,
-) -> Termination {
+pub(crate) fn stop_remote<A: ?Sized + Callable>(target: &Target<A>, time: StopTime) -> Termination {
     if internals::is_entity(target.system(), target.id()) {
-        return Termination::of_unloading(request(target.system(), target.id()));
+        return Termination::of_unloading(abilities::request_stop(target.system(), target.id(), time));
     }
     // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
     let ended = watched(target);
-    ended.unless_refused(request(target.system(), target.id()))
+    ended.unless_refused(abilities::request_stop(target.system(), target.id(), time))
 }
 
 /// Watches a remote actor from now on. Polls the future once, because a system begins to watch at the first poll.

@@ -7,16 +7,21 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use super::{parts::CallParts, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
+use super::{
+    frame::report_failure, parts::CallParts, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown,
+};
 use crate::{
     ActorSystem, ErrorType, Header, Never, Permit, SystemError,
     cell::{access::Access, spare},
-    system::any_result::{AnyResult, BegunMethod},
+    system::{
+        any_result::{AnyResult, BegunMethod},
+        error_text::failure_of,
+    },
 };
 
 /// The receiver of a method's result.
 pub(crate) enum Receiver<S: ActorSystem> {
-    /// The method was called one way, and its result is dropped.
+    /// The method was called one way, so its value is dropped, and its error is a dead letter.
     OneWay,
     /// A call of this process.
     Caller(Arc<ResultCell<S>>),
@@ -40,12 +45,25 @@ impl<S: ActorSystem> Receiver<S> {
     #[inline]
     pub(crate) fn send(self, result: &mut dyn AnyResult<S>) {
         let has_caller = !matches!(self, Self::OneWay);
-        note_result(result.thrown(), has_caller);
+        let thrown = result.thrown();
+        note_result(thrown, has_caller);
+        if thrown.is_some() && self.drops_error() {
+            report_failure(&|method| failure_of(method, result));
+        }
         match self {
             Self::OneWay => {}
             Self::Caller(cell) => cell.fill(Ok(result.boxed())),
             Self::Peer(answer, _permit) => answer.answer(result),
             Self::Other(receive) => receive(result),
+        }
+    }
+
+    /// Returns `true` if nothing would learn of the method's error.
+    fn drops_error(&self) -> bool {
+        match self {
+            Self::OneWay => true,
+            Self::Peer(answer, _) => answer.drops_error,
+            Self::Caller(_) | Self::Other(_) => false,
         }
     }
 
@@ -96,7 +114,11 @@ impl<S: ActorSystem> Future for Delivering<S> {
 #[inline]
 pub(crate) fn drop_result<S: ActorSystem>(result: &mut dyn AnyResult<S>) {
     let has_caller = false;
-    note_result(result.thrown(), has_caller);
+    let thrown = result.thrown();
+    note_result(thrown, has_caller);
+    if thrown.is_some() {
+        report_failure(&|method| failure_of(method, result));
+    }
 }
 
 /// Notes how the running method ends, for its span and the statistics. An error counts only if there is a caller.

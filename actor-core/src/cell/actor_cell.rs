@@ -385,6 +385,9 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn wake_running(&self) {
         self.take_over_from_caller();
         self.mailbox.wake_running();
+        if let Some(owner) = self.owner() {
+            owner.wake_workers();
+        }
         if let Some(clones) = self.clones() {
             clones.wake_all();
         }

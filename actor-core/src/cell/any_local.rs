@@ -189,11 +189,6 @@ impl<S: ActorSystem> AnyLocal<S> {
         call.ticket_at(&**self.0).and_then(|ticket| self.0.mailbox.withdraw(ticket)).is_some()
     }
 
-    /// Asks the actor to stop as soon as its running method has ended.
-    pub fn stop(&self) {
-        self.0.stop();
-    }
-
     /// Asks the actor to stop at the next await of its running method, whose call fails with `ActorStopped`.
     pub fn stop_now(&self) {
         self.0.stop_itself(Stop::Now);

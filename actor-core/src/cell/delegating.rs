@@ -193,7 +193,9 @@ impl DelegatedCall {
                     }
                 };
                 // The frame knows which calls an error in the reply is about.
-                within(&mut MethodFrame::from(self.scope.clone()), || self.in_spans(deliver));
+                let mut frame = MethodFrame::from(self.scope.clone());
+                frame.method = Some(self.method);
+                within(&mut frame, || self.in_spans(deliver));
             }
             (Err(error), Some(once)) => {
                 self.owes_reply = false;

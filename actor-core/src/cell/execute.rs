@@ -27,6 +27,7 @@ use crate::{
         AnyEntry,
         any_result::{AnyResult, BegunMethod, Receive, ResultSlot},
         encoding::{answer_on, record_arguments},
+        error_text::failure_of,
         method::types_of,
     },
 };
@@ -185,7 +186,7 @@ fn serve<S: ActorSystem>(
     }
     let may_run_now = inline && once.is_none();
     let panics = PanicPolicy::of(&cell.system);
-    let mut caller = RemoteCaller { system: &cell.system, handler: Some(handler), permit, cancel: None, panics };
+    let mut caller = RemoteCaller { cell, method: info, handler: Some(handler), permit, cancel: None, panics };
     // Try the cheapest way first: run a `fn` here, or else begin an `async fn` here, or else queue the call.
     if !method.can_wait && may_run_now {
         match cell.try_run(info, header.is_bare(), &mut || Ok(header.take()), &mut |actor| call.run(actor, &mut caller))
@@ -246,7 +247,8 @@ fn serve<S: ActorSystem>(
 
 /// A caller on another node. Its handler stays here until the method has returned, so that a panic can be reported.
 struct RemoteCaller<'a, S: ActorSystem> {
-    system: &'a S,
+    cell: &'a ActorCell<S>,
+    method: &'static MethodInfo,
     handler: Option<S::ResultHandler>,
     permit: Option<Permit>,
     /// Set once the call waits.
@@ -258,7 +260,8 @@ impl<S: ActorSystem> RemoteCaller<'_, S> {
     /// Returns the receiver and the parts of a call that waits.
     fn wait_for(&mut self, header: Header, once: Option<Arc<OnceReply>>) -> (Receiver<S>, Box<CallParts>) {
         let is_one_way = self.handler.as_ref().is_some_and(ResultHandler::is_one_way);
-        let answer = Arc::new(PeerAnswer::new(self.system, self.handler.take(), self.panics));
+        let drops_error = is_one_way || once.as_ref().is_some_and(|once| !once.wants_result());
+        let answer = Arc::new(PeerAnswer::new(&self.cell.system, self.handler.take(), self.panics, drops_error));
         let receiver: Arc<dyn ReplyReceiver> = match &once {
             Some(once) => Arc::new(OnceAnswer { once: once.clone(), handler: answer.clone() }),
             None => answer.clone(),
@@ -280,7 +283,12 @@ impl<S: ActorSystem> Recipient<S> for RemoteCaller<'_, S> {
 
     fn receive(&mut self, result: &mut dyn AnyResult<S>) {
         if let Some(handler) = self.handler.take() {
-            answer_on(self.system, result, handler);
+            if handler.is_one_way()
+                && let Some(error) = failure_of(self.method, result)
+            {
+                self.cell.dead_letter(Some(self.method), error);
+            }
+            answer_on(&self.cell.system, result, handler);
         }
     }
 

@@ -119,6 +119,8 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     fn is_supervised(&self) -> bool {
         false
     }
+    /// Has the pending methods of a pool's workers polled again.
+    fn wake_workers(&self) {}
     /// Drops a state that has ended.
     fn drop_state(&self, state: Option<Box<CellState<S>>>) -> Remains {
         CellState::end(state)

@@ -4,14 +4,14 @@ use std::{
     any::{Any, TypeId, type_name},
     collections::VecDeque,
     mem,
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, Weak},
     task::Context as TaskContext,
 };
 
 use actor_wire::{drop_safely, now_or_never};
 
 use super::{
-    ActorType, AnyActor, CellState, Downcast, Envelope, Job, MessageInfo, Remains,
+    ActorCell, ActorType, AnyActor, CellState, Downcast, Envelope, Job, MessageInfo, Remains,
     access::{Held, Messages, TypedActor, no_state},
     execute::begin_alone,
     implementation::Implementation,
@@ -19,14 +19,16 @@ use super::{
     spare,
 };
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Callable, Context, DistributedActor, ExitReason, IdOf, Local, Method,
-    Terminated,
+    ActorSystem, BoxFuture, CallScope, Callable, Context, DistributedActor, ErrorType, ExitReason, IdOf, Local, Method,
+    MethodInfo, Terminated, ThrownOf,
     call::{
         enqueue::WhenFull,
         frame::MethodKind,
         result_to::{Receiver, drop_result},
     },
-    system::{Message, MethodKinds, Open, SharedContext, any_result::BegunMethod, method::kind_of},
+    system::{
+        Message, MethodKinds, Open, SharedContext, any_result::BegunMethod, error_text::failure_with, method::kind_of,
+    },
 };
 
 impl<A: DistributedActor> TypedActor<A> {
@@ -200,9 +202,24 @@ impl<A: DistributedActor> Open<A> for RunMessage<'_, A> {
 
     #[inline]
     fn with<M: Method<A>>(self, args: M::Args) {
-        if const { !M::CAN_WAIT } {
-            now_or_never(M::invoke(self.0, self.1, args));
+        if const { !M::CAN_WAIT }
+            && let Some(Err(error)) = &now_or_never(M::invoke(self.0, self.1, args))
+        {
+            report_error(&self.1.me.0, M::INFO, error, ErrorType::own::<ThrownOf<M, A>>());
         }
+    }
+}
+
+/// Reports a message whose `fn` has returned an error. Such a method has no frame that could do that.
+#[cold]
+fn report_error<S: ActorSystem>(
+    cell: &Weak<ActorCell<S>>,
+    method: &'static MethodInfo,
+    error: &dyn Any,
+    class: ErrorType,
+) {
+    if let Some(cell) = cell.upgrade() {
+        cell.dead_letter(Some(method), failure_with(method, error, class));
     }
 }
 

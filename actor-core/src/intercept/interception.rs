@@ -72,9 +72,14 @@ pub enum Step {
 pub enum Waiting {
     /// The end of an attempt.
     ForAttempt,
-    /// An interceptor, or the call's turn. The node has to limit this time.
+    /// An interceptor. The node has to limit this time.
     ForInterceptors {
         /// The position of the innermost interceptor that the call has entered.
+        entered: usize,
+    },
+    /// The call's turn, after all interceptors have let it in. The node has to limit this time, too.
+    ForTurn {
+        /// The position of the innermost interceptor.
         entered: usize,
     },
 }
@@ -181,7 +186,8 @@ impl Interception {
                 state.record.begin_attempt();
                 Ok(Step::Begin(attempt))
             }
-            Stage::Wanted(..) | Stage::Idle => Err(Waiting::ForInterceptors { entered: state.entered }),
+            Stage::Wanted(..) => Err(Waiting::ForTurn { entered: state.entered }),
+            Stage::Idle => Err(Waiting::ForInterceptors { entered: state.entered }),
         }
     }
 

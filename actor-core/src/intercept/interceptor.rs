@@ -14,7 +14,7 @@ use crate::{ActorRef, ActorSystem, BoxFuture, Callable, Header, call::target::Re
 ///
 /// The interceptors of different calls run side by side, and must not block their thread. Their time counts towards the call's
 /// deadline. One that still waits at the deadline is dropped, and those around it get the error from [`Intercepted::run`].
-/// For a one-way message without a timeout, that happens after the node's `call_timeout`.
+/// For a one-way message without a timeout, that happens after a minute as the first in its queue.
 ///
 /// An interceptor cannot make a call run twice, unless its method is `idempotent`. Once the method may have run, the caller
 /// gets that result, whatever the interceptor returns. A panic before that fails the call with `Unauthorized`.

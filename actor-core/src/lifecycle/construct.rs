@@ -241,7 +241,7 @@ impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
         if !A::HAS_ON_START {
             return Ok(Ok(actor));
         }
-        let unless_started = OnDrop(|| drop(actor.stop()));
+        let unless_started = OnDrop(|| drop(ActorRef::__stop_at(&actor, crate::StopTime::AfterMethod)));
         let mut is_alive = false;
         // Methods run after the start hook, so this closure runs only if the start has succeeded.
         let started = Box::pin(async { is_alive = actor.when_local(|_| ()).await.is_some() });

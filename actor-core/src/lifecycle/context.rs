@@ -164,7 +164,8 @@ impl<A: ?Sized + Callable> Context<A> {
         other.terminated()
     }
 
-    /// Asks this actor to stop when the running method has ended.
+    /// Asks this actor to stop when the running method has ended. Queued calls fail with `ActorStopped`, and queued messages
+    /// become dead letters.
     ///
     #[doc = include_str!("../examples/stop_itself.md")]
     pub fn stop(&self) {
@@ -187,7 +188,7 @@ impl<A: ?Sized + Callable> Context<A> {
         }
         let Some(me) = self.me.0.upgrade() else { return true };
         let is_abandoned = me.references.fate() == Fate::Abandoned;
-        me.is_leaving() || me.mailbox.is_stopping() || is_abandoned
+        me.is_leaving() || me.mailbox.is_stopping() || is_abandoned || !me.takes_input()
     }
 
     /// Sets whether a supervisor restarts this actor when it has ended, however it ends.

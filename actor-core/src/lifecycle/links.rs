@@ -12,8 +12,8 @@ use super::{
     link::{ActorEnd, LinkKind},
 };
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, LinkSignal, Terminated,
-    TerminationHandler, WeakAnyLocal,
+    ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, LinkSignal, StopTime,
+    Terminated, TerminationHandler, WeakAnyLocal,
     call::enqueue::Stop,
     cell::{ActorCell, CellCore, Job, nothing},
     system::{abilities, internals},
@@ -147,8 +147,17 @@ impl<S: ActorSystem> CellCore<S> {
 impl<S: ActorSystem> ActorCell<S> {
     /// Asks the actor to stop when its running method has ended, and its clients have.
     pub(crate) fn stop(&self) {
-        if !self.waits_for_clients() {
-            self.stop_itself(Stop::AfterCurrent);
+        self.stop_at(StopTime::AfterMethod);
+    }
+
+    /// Stops the actor's clients, and then the actor itself, each at this time.
+    pub(super) fn stop_at(&self, time: StopTime) {
+        if self.waits_for_clients(time) {
+            return;
+        }
+        match time {
+            StopTime::AfterMethod => self.stop_itself(Stop::AfterCurrent),
+            StopTime::AfterQueue => self.stop_after_queue(),
         }
     }
 
@@ -252,7 +261,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Asks the clients to stop first, and starts a task that stops this actor once they are gone, or after
     /// `hook_time_max`. Returns `false` if the caller has to stop the actor itself, as when there are no clients.
-    fn waits_for_clients(&self) -> bool {
+    fn waits_for_clients(&self, time: StopTime) -> bool {
         let Some(listeners) = self.listeners.get() else { return false };
         let mut link_state = listeners.link_state();
         let clients = link_state.links.clients();
@@ -276,8 +285,13 @@ impl<S: ActorSystem> ActorCell<S> {
             })
             .await;
             let link_state = listeners.link_state();
-            if link_state.life == life {
-                me.stop_present_state(link_state);
+            match time {
+                _ if link_state.life != life => {}
+                StopTime::AfterMethod => me.stop_present_state(link_state),
+                StopTime::AfterQueue => {
+                    drop(link_state);
+                    me.stop_after_queue();
+                }
             }
         };
         if self.execute(Box::pin(stop)).is_err() {
@@ -287,10 +301,10 @@ impl<S: ActorSystem> ActorCell<S> {
             match client {
                 LinkedActor::Here(local) => {
                     if let Some(local) = local.0.upgrade() {
-                        local.stop();
+                        local.stop_at(time);
                     }
                 }
-                LinkedActor::Elsewhere(_, system) => system.remote_stop(&id),
+                LinkedActor::Elsewhere(_, system) => drop(abilities::request_stop(&system, &id, time)),
             }
         }
         true

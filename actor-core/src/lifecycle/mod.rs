@@ -18,7 +18,7 @@ pub(crate) mod shutdown;
 pub(crate) mod spawn;
 pub(crate) mod start;
 pub(crate) mod start_gate;
-mod stopping;
+pub(crate) mod stopping;
 pub(crate) mod tasks;
 pub(crate) mod timers;
 pub(crate) mod worker_pool;

@@ -46,7 +46,7 @@ impl<A: DistributedActor> Reserved<A> {
     /// If the reservation has been ended, this drops `actor` without running its hooks.
     pub fn spawn(self, actor: A) {
         let Some(cell) = self.reservation.take() else { return };
-        if cell.mailbox.is_stopping() {
+        if !cell.mailbox.takes_input() {
             return cell.finish(None, Terminated::Stopped);
         }
         let state = TypedActor::state(actor, Context::of_cell(&cell));
@@ -102,7 +102,7 @@ impl<S: ActorSystem> Reservation<S> {
     /// The lock is held meanwhile. Otherwise the actor could be spawned, and this would replace the waker of its method.
     fn poll_stopped(&self, ends_at_shutdown: bool, waker: &Waker) -> Poll<()> {
         let is_stopped = lock(&self.cell).as_ref().is_none_or(|cell| {
-            cell.mailbox.poll_stop_now(waker) || cell.mailbox.is_stopping() || (ends_at_shutdown && cell.is_draining())
+            cell.mailbox.poll_stop_now(waker) || !cell.mailbox.takes_input() || (ends_at_shutdown && cell.is_draining())
         });
         if is_stopped { Poll::Ready(()) } else { Poll::Pending }
     }

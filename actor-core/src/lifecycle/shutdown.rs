@@ -335,7 +335,7 @@ async fn stop_with_hooks<S: ActorSystem>(
         // A slow parent does not cost its children their hooks.
         let children: Vec<_> = children.iter().filter_map(WeakAnyLocal::upgrade).collect();
         for child in &children {
-            child.stop();
+            child.stop_at(crate::StopTime::AfterMethod);
         }
         until_hooks_end(steps, settings, after(hook_time), all_ended(&children)).await;
     }

@@ -9,56 +9,62 @@ use actor_wire::{OnDrop, lock};
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal,
-    call::{cancel::Latch, reference::stop_remote, wait_recording::await_request},
-    cell::Job,
-    system::abilities,
+    call::{cancel::Latch, enqueue::Stop, reference::stop_remote, wait_recording::await_request},
+    cell::{ActorCell, Job},
 };
 
+/// When an actor is to stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StopTime {
+    /// When its running methods have ended. Queued calls fail.
+    AfterMethod,
+    /// When it has run all that it has accepted.
+    AfterQueue,
+}
+
 impl<A: ?Sized + Callable> ActorRef<A> {
-    /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
-    ///
-    /// Later calls and messages fail with `ActorStopped`, and so do calls that still wait for their `when` condition. Await the
-    /// result to wait until the actor has ended.
-    ///
-    /// A supervised actor or an entity keeps later calls for its next state, and an actor with clients serves them until they
-    /// have ended. For an entity, the result waits until it is unloaded.
-    ///
-    /// Another node may refuse the request, with the same result as for [`stop`](Self::stop).
-    ///
-    /// This is an associated function, so that it hides no method of the actor.
-    ///
-    #[doc = include_str!("../examples/stop_after_queue.md")]
-    pub fn stop_after_queue(this: &Self) -> Termination {
-        let Some(local) = Self::local(this) else {
-            return stop_remote(this.target(), abilities::request_stop_after_queue);
-        };
-        local.erase().stop_after_queue();
+    /// Asks the actor to stop at this time. Another system than a node always lets a remote actor run its queue.
+    #[doc(hidden)]
+    pub fn __stop_at(this: &Self, time: StopTime) -> Termination {
+        let Some(local) = this.target().as_local() else { return stop_remote(this.target(), time) };
+        local.0.stop_at(time);
         Termination::after_stop(&local.0)
     }
 }
 
-impl<S: ActorSystem> AnyLocal<S> {
-    /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
-    pub fn stop_after_queue(&self) {
-        // A server goes on serving its clients, and an actor that returns runs later calls in its next state.
-        let has_clients = self.0.listeners.get().is_some_and(|listeners| listeners.link_state().links.has_clients());
-        if !has_clients {
-            self.0.mailbox.stop_input();
-            if !self.0.may_return() {
-                self.0.mailbox.close();
-            }
+impl<S: ActorSystem> ActorCell<S> {
+    /// Refuses new calls, and stops the actor when the accepted ones have run. Does not wait for clients.
+    pub(super) fn stop_after_queue(&self) {
+        self.mailbox.stop_input();
+        // An actor that returns runs later calls in its next state.
+        if !self.may_return() {
+            self.mailbox.close();
         }
+        let busy = if self.is_busy() { WeakAnyLocal(self.me.clone()).upgrade() } else { None };
         // The calls of an entity also wait while it has no state.
-        let has_queue = if self.is_stored() { self.0.is_busy() } else { self.has_work() };
-        if !has_queue {
-            return self.stop();
-        }
-        let me = self.downgrade();
-        self.mark(move || {
-            if let Some(me) = me.0.upgrade() {
-                me.stop();
+        let Some(actor) = busy.filter(|actor| actor.is_stored() || actor.takes_jobs()) else {
+            return self.stop_itself(Stop::AfterCurrent);
+        };
+        let me = self.me.clone();
+        actor.mark(move || {
+            if let Some(me) = me.upgrade() {
+                me.stop_itself(Stop::AfterCurrent);
             }
         });
+        self.wake_running();
+    }
+}
+
+impl<S: ActorSystem> AnyLocal<S> {
+    /// Asks the actor to stop when it has run the calls and messages that it has accepted, like [`ActorRef::stop`].
+    pub fn stop(&self) {
+        self.0.stop_at(StopTime::AfterQueue);
+    }
+
+    /// Asks the actor to stop at this time.
+    #[doc(hidden)]
+    pub fn stop_at(&self, time: StopTime) {
+        self.0.stop_at(time);
     }
 
     /// Waits until a stored actor that was asked to stop has been unloaded. Does not load it again.
@@ -136,7 +142,7 @@ pub(super) fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec
     let stopped_at_once: Vec<_> = roots.into_iter().filter(is_stopped_by_system).collect();
     let stopped_later: Vec<_> = later.into_iter().filter(is_stopped_by_system).collect();
     for actor in &stopped_at_once {
-        actor.stop();
+        actor.stop_at(StopTime::AfterMethod);
     }
     [stopped_at_once, stopped_later]
 }
@@ -182,7 +188,7 @@ fn stop_children_later<S: ActorSystem>(families: &Families<S>, parent: &S::Actor
         for (id, child) in children {
             stop_children_later(&families, &id, follows_hook || has_hook);
             if let Some(child) = child.upgrade().filter(is_stopped_by_system) {
-                child.stop_after_queue();
+                child.stop();
             }
         }
     });

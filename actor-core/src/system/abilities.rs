@@ -10,7 +10,7 @@ use std::{
 use actor_wire::assumptions::type_names;
 
 use crate::{
-    ActorSystem, BoxFuture, DecodeContext, InvocationEncoder, MethodInfo, NetworkError, Reply, Schema, Shape,
+    ActorSystem, BoxFuture, DecodeContext, InvocationEncoder, MethodInfo, NetworkError, Reply, Schema, Shape, StopTime,
     SystemError, Terminated, streams::stream_end::StreamEnd,
 };
 
@@ -36,18 +36,10 @@ pub(super) fn cannot_stop(method: &str, actor: &dyn Display) {
 }
 
 /// Asks a remote actor to stop. The result fails if the system cannot do that, or if a node's peer refuses.
-pub(crate) fn request_stop<S: ActorSystem>(system: &S, target: &S::ActorId) -> StopRequest {
+pub(crate) fn request_stop<S: ActorSystem>(system: &S, target: &S::ActorId, time: StopTime) -> StopRequest {
     match system.internals() {
-        Some(node) => node.request_stop(target),
+        Some(node) => node.request_stop(target, time),
         None => request_with("remote_stop", &|| system.remote_stop(target)),
-    }
-}
-
-/// Asks a remote actor to stop after its queue, with a result like that of [`request_stop`].
-pub(crate) fn request_stop_after_queue<S: ActorSystem>(system: &S, target: &S::ActorId) -> StopRequest {
-    match system.internals() {
-        Some(node) => node.request_stop_after_queue(target),
-        None => request_with("remote_stop_after_queue", &|| system.remote_stop_after_queue(target)),
     }
 }
 

@@ -16,6 +16,8 @@ use crate::{ActorSystem, CallError, CodecError, DecodeContext, ErrorType, Reply}
 pub trait AnyResult<S: ActorSystem>: Any + Send {
     /// Returns the class of the method's own error, if that is the result.
     fn thrown(&self) -> Option<ErrorType>;
+    /// Returns the method's own error, if that is the result.
+    fn error(&self) -> Option<&dyn Any>;
     /// Moves the result to `handler`.
     fn answer(&mut self, handler: S::ResultHandler);
     /// Decodes the value, or else the method's own error.
@@ -46,6 +48,10 @@ impl<R: Reply<S::Requirement>, S: ActorSystem> AnyResult<S> for ResultSlot<R, S>
     #[inline]
     fn thrown(&self) -> Option<ErrorType> {
         if let Some(Err(_)) = self.0 { Some(ErrorType::own::<R::Error>()) } else { None }
+    }
+
+    fn error(&self) -> Option<&dyn Any> {
+        if let Some(Err(error)) = &self.0 { Some(error) } else { None }
     }
 
     #[inline]

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::{ActorSystem, BoxFuture, Ending, Hold, NodeId, SystemError};
+use crate::{ActorSystem, BoxFuture, Ending, Hold, NodeId, StopTime, SystemError};
 
 /// The node's private part of [`ActorSystem`]. A node also keeps a runtime, and shows itself to the watchdog.
 #[doc(hidden)]
@@ -22,10 +22,7 @@ pub trait Internals<S: ActorSystem> {
 
     /// Asks a remote actor to stop, even if the future is never polled. For an entity, it completes when that is unloaded.
     /// For other actors, it need not complete unless the request fails.
-    fn request_stop(&self, target: &S::ActorId) -> BoxFuture<'static, Result<(), SystemError>>;
-
-    /// Asks a remote actor to stop after its queue, and reports a refusal like [`request_stop`](Self::request_stop).
-    fn request_stop_after_queue(&self, target: &S::ActorId) -> BoxFuture<'static, Result<(), SystemError>>;
+    fn request_stop(&self, target: &S::ActorId, time: StopTime) -> BoxFuture<'static, Result<(), SystemError>>;
 
     /// Returns this handle of the node if the actor can be reached only through it, so that a reference has to keep it.
     /// Such a handle does not keep the node running.

@@ -9,9 +9,11 @@ pub(crate) mod bare;
 pub(crate) mod bounds;
 pub(crate) mod chain;
 pub(crate) mod constructor;
+pub(crate) mod dead_letter_log;
 pub(crate) mod encoding;
 mod entry;
 pub(crate) mod error_form;
+pub(crate) mod error_text;
 pub(crate) mod extension;
 mod handles;
 pub(crate) mod instance;
@@ -87,7 +89,7 @@ impl Drop for Ending {
 /// | ability | methods | what a user sees without it |
 /// |---|---|---|
 /// | watching | [`remote_terminated`](Self::remote_terminated) | `terminated()` of a remote actor returns [`NodeLost`](Terminated::NodeLost) at once, with a text that names this method. Links and monitors log a warning, and miss the end. `is_alive` stays `true`. |
-/// | stopping | [`remote_stop`](Self::remote_stop), [`remote_stop_after_queue`](Self::remote_stop_after_queue) | The actor goes on. A warning is logged, and `stop()` returns such a `NodeLost`. |
+/// | stopping | [`remote_stop`](Self::remote_stop) | The actor goes on. A warning is logged, and `stop()` returns such a `NodeLost`. |
 /// | killing | [`remote_kill`](Self::remote_kill) | `kill` fails with `UnknownMethod`, and logs a warning. |
 /// | links in both directions | [`remote_link`](Self::remote_link) | `link` and `depend_on` log a warning. The remote actor does not learn of them. |
 /// | references that keep their actors | [`reference_encoded`](Self::reference_encoded), [`hold`](Self::hold) | An actor ends with its last local reference. Remote calls then fail with `UnknownActor`. Streams are refused. |
@@ -248,19 +250,14 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         call: RemoteCall,
     ) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
-    /// Passes a request to stop a remote actor to [`AnyLocal::stop`] there. The default logs a warning.
+    /// Passes a request to stop a remote actor to [`AnyLocal::stop`] there, behind the calls and messages that were sent before.
+    /// The default logs a warning.
     ///
     /// For this request and the following ones, treat an actor that [is local only](AnyLocal::is_local_only) as unknown.
     ///
     /// A refusal is not reported: [`stop().await`](crate::ActorRef::stop) goes on waiting for the actor's end.
     fn remote_stop(&self, target: &Self::ActorId) {
         abilities::cannot_stop("remote_stop", target);
-    }
-
-    /// Passes a request to [`AnyLocal::stop_after_queue`] there, behind the calls and messages that were sent before. The default
-    /// logs a warning.
-    fn remote_stop_after_queue(&self, target: &Self::ActorId) {
-        abilities::cannot_stop("remote_stop_after_queue", target);
     }
 
     /// Passes a request to [kill](crate::ActorRef::kill) a remote actor to [`AnyLocal::kill`] there, and returns its result.
@@ -342,10 +339,13 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         false
     }
 
-    /// Reports a one-way call that could not be delivered, or failed. The default ignores it.
+    /// Reports a one-way call that could not be delivered, or failed. The default logs it, once a minute for each method.
     ///
     /// For messages from other nodes, call this in your handler's [`on_failure`](ResultHandler::on_failure).
-    fn dead_letter(&self, letter: DeadLetter) {}
+    fn dead_letter(&self, letter: DeadLetter) {
+        static LOG: crate::DeadLetterLog = crate::DeadLetterLog::new();
+        LOG.note(&letter, &letter.error, None);
+    }
 
     /// Returns the counters of the system's calls and actors. The default has none.
     fn statistics(&self) -> Option<&Statistics> {

@@ -560,7 +560,7 @@ impl<S: ActorSystem> Entity<S> {
         let actor = self.lock().as_ref().map(|loaded| loaded.actor.clone());
         if let Some(actor) = actor {
             self.is_unloading.store(true, Ordering::Relaxed);
-            actor.stop();
+            actor.stop_at(actor_core::StopTime::AfterMethod);
         }
     }
 

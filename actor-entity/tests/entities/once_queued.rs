@@ -105,7 +105,7 @@ async fn a_call_that_a_stopping_actor_refuses_has_not_run() {
     let own = server.spawn(Mill::default());
     let mill = client.resolve(own.id()).unwrap();
     keep_busy(&mill, 5 * SECOND).await;
-    drop(ActorRef::stop_after_queue(&own));
+    drop(own.stop());
     let error = SystemError::from(mill.grind(SECOND).exactly_once().timeout(SECOND).await.unwrap_err());
     assert_eq!(error, SystemError::ActorStopped { outcome: Outcome::NotExecuted });
 }

@@ -102,6 +102,13 @@ pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
     quote!(#support::error_form!(#support::Postcard, #result, #may_replace))
 }
 
+/// Generates the call that tells a `MethodInfo` how to find the text of the method's error, if that may have one.
+pub(crate) fn error_text(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
+    let support = &common.support;
+    let result = with_same_error(common, method)?;
+    Some(quote!(.with_error_text(#support::error_text!(#result))))
+}
+
 /// Returns `false` if the method's error travels as it is, whatever its type.
 pub(crate) fn may_convert(common: &Common<'_>, method: &Method) -> bool {
     with_same_error(common, method).is_some()

@@ -1,17 +1,18 @@
 //! Replies to the peer's calls, from the owner to the wire.
 
+use std::task::{Poll, Waker};
+
 use actor_wire::{EncodeBuffer, Instant, SystemError, Terminated};
 
-use super::{Session, WaitingMessage};
+use super::Session;
 use crate::{
+    answer_queue::Answer,
     close::CloseReason,
     errors,
     event::{InboundKey, Reply},
     frame::{CallId, Frame},
     inbound::InboundState,
     lanes::{LaneKey, MessageKind},
-    limits::Limits,
-    passing::Candidate,
     payload::Payload,
 };
 
@@ -22,8 +23,8 @@ impl Session {
     /// Answers a call from the peer. Returns `false` if the session was closed, or the call was answered before: the reply
     /// is then dropped.
     ///
-    /// The caller gets `ReplyTooLarge` instead if the result is longer than a message may be. The same happens if the
-    /// peer has not taken earlier replies and there is no room left to store this one.
+    /// The caller gets `ReplyTooLarge` instead if the result is longer than a message may be. Any other reply waits until the
+    /// peer takes it. To bound their memory, let new calls wait while their actor [is paced](Self::is_paced).
     pub fn reply(&mut self, key: InboundKey, reply: Reply) -> bool {
         match reply {
             Reply::Value(mut body) => {
@@ -65,8 +66,7 @@ impl Session {
     #[inline(always)]
     fn answer_call(&mut self, id: CallId, instance: u64, thrown: bool, body: &mut EncodeBuffer) {
         let length = body.len() as u64;
-        let room = self.limits.replies_waiting_bytes_max.saturating_sub(self.answers_bytes);
-        let limit = self.agreed.message_length_max.min(room);
+        let limit = self.agreed.message_length_max;
         if length > limit {
             let error = SystemError::ReplyTooLarge { length, limit };
             return self.answer_error(id, instance, &error);
@@ -95,10 +95,15 @@ impl Session {
         self.inbound.latest(id).is_some_and(|slot| matches!(slot.state, InboundState::Running) && !slot.cancelled)
     }
 
-    /// Returns `true` if this call [is wanted](Self::is_wanted), and there is no other call in either direction, and no cast of the peer.
-    #[doc(hidden)]
-    pub fn is_only_request(&mut self, key: InboundKey) -> bool {
-        self.is_wanted(key) && self.inbound.busy() == 1 && self.casts_in.held() == 0 && self.stats().calls_out == 0
+    /// Returns `true` if too many replies wait for the peer, and some of them are of this actor.
+    #[must_use]
+    pub fn is_paced(&self, instance: u64) -> bool {
+        self.answers.is_paced(instance)
+    }
+
+    /// Waits until a new call of an actor that [is paced](Self::is_paced) may begin, because one of its replies has left.
+    pub fn poll_paced_call(&mut self, instance: u64, waker: &Waker) -> Poll<()> {
+        self.answers.poll_permit(instance, waker)
     }
 
     /// Returns the calls that the owner is processing, each with its actor.
@@ -143,43 +148,11 @@ impl Session {
 
     /// Sends waiting replies while there is credit for the next one.
     pub(super) fn pump_answers(&mut self) {
-        while let Some(answer) = self.answers.front() {
-            let length = answer.body.len() as u64;
-            let cost = if matches!(answer.what, MessageKind::Reply { .. }) { self.replies_out.cost(length) } else { 0 };
-            if !self.replies_out.take(cost) {
-                if self.let_answer_pass() {
-                    continue;
-                }
-                return;
-            }
-            if let Some(answer) = self.answers.pop_front() {
-                self.answers_bytes = self.answers_bytes.saturating_sub(length);
-                let is_large = answer.what.is_cut(length, self.agreed.chunk_length_max);
-                self.passing_answers.begin(is_large);
-                self.begin_answer(answer);
-                if self.answers.is_empty() {
-                    self.answers.shrink_to(Limits::SLOTS_KEPT);
-                }
-            }
+        while self.answers.front().is_some_and(|answer| self.replies_out.take(answer.cost))
+            && let Some(answer) = self.answers.pop(self.limits.replies_waiting_bytes_max, &mut self.wakers)
+        {
+            self.begin_answer(answer);
         }
-    }
-
-    /// Moves a short reply to the front of the waiting ones. Returns `false` if none may pass.
-    fn let_answer_pass(&mut self) -> bool {
-        if !self.window_out.is_long() {
-            return false;
-        }
-        let candidates = self.answers.iter().map(|WaitingMessage { instance, what, body, .. }| {
-            // A `Terminated` frame may serve as a receipt, so it must keep its place. Instance 0 ensures that: such a
-            // message neither passes nor is passed.
-            let instance = if matches!(what, MessageKind::Terminated { .. }) { 0 } else { *instance };
-            let cost = body.len() as u64;
-            Some(Candidate { instance, cost, is_large: what.is_cut(cost, self.agreed.chunk_length_max) })
-        });
-        let position = self.passing_answers.choose(candidates, &self.agreed);
-        let Some(answer) = position.and_then(|position| self.answers.remove(position)) else { return false };
-        self.answers.push_front(answer);
-        true
     }
 
     /// Answers with an error a call that never ran. The error need not wait for other replies.
@@ -191,8 +164,10 @@ impl Session {
     /// Queues a message of an actor behind the waiting replies, and sends those that have credit.
     fn answer(&mut self, instance: u64, what: MessageKind, body: EncodeBuffer) {
         let length = body.len() as u64;
-        self.answers_bytes = self.answers_bytes.saturating_add(length);
-        self.answers.push_back(WaitingMessage { instance, what, body, _counted: self.unsent.count(length) });
+        let cost = if matches!(what, MessageKind::Reply { .. }) { self.replies_out.cost(length) } else { 0 };
+        let is_large = what.is_cut(length, self.agreed.chunk_length_max);
+        let answer = Answer { instance, what, body, cost, is_large, _counted: self.unsent.count(length) };
+        self.answers.push(answer, &self.agreed, self.limits.replies_waiting_bytes_max);
         self.pump_answers();
     }
 
@@ -205,8 +180,8 @@ impl Session {
 
     /// Writes a message for which credit was taken. It goes to its actor's lane instead if it needs chunks, or if it
     /// would overtake that lane.
-    fn begin_answer(&mut self, answer: WaitingMessage) {
-        let WaitingMessage { instance, what, body, .. } = answer;
+    fn begin_answer(&mut self, answer: Answer) {
+        let Answer { instance, what, body, .. } = answer;
         let lane = LaneKey::From(instance);
         let body = Payload::of(body, self.may_compress);
         if what.is_cut(body.length, self.agreed.chunk_length_max) || self.lanes.contains(lane) {

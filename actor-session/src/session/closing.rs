@@ -1,5 +1,7 @@
 //! The end of a session.
 
+use std::collections::VecDeque;
+
 use actor_wire::{NetworkError, NodeId, SystemError, Terminated};
 
 use super::{Leaving, Session};
@@ -28,6 +30,14 @@ impl Session {
     pub fn refuse_all(&mut self, error: SystemError, peer: NodeId) {
         let lost = Terminated::NodeLost(NetworkError::new(peer, error.to_string()));
         self.end(&error.clone(), error, &lost);
+    }
+
+    /// Drops the bytes that were not handed to the transport, because the connection is gone.
+    #[doc(hidden)]
+    pub fn discard_output(&mut self) {
+        for stream in self.wire.iter_mut() {
+            stream.output.take(&mut VecDeque::new());
+        }
     }
 
     /// Ends all calls and watches. `sent` is the error for calls that the peer may have executed, and `unsent` for all
@@ -86,8 +96,7 @@ impl Session {
         self.leaving = Leaving::No;
         self.unconfirmed = Default::default();
         self.lanes.clear();
-        self.answers.clear();
-        self.answers_bytes = 0;
+        self.answers.clear(&mut self.wakers);
         self.waiting.clear();
         self.waiting_stale = 0;
         self.paused = Default::default();

@@ -197,6 +197,17 @@ impl Session {
             .collect()
     }
 
+    /// Returns the number of casts that may be lost if the connection breaks now, and are not among the [lost](Self::lost_casts) ones.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unconfirmed_casts(&self) -> usize {
+        if self.leaving != Leaving::No {
+            return 0;
+        }
+        let sent = self.unconfirmed.on_first_stream().chain(self.unconfirmed.on_bulk());
+        sent.filter(|(instance, _)| *instance != 0).count()
+    }
+
     /// Returns `true` if a frame that is written now may arrive before a cast, a reply or items that have begun.
     fn may_overtake_deliveries(&self) -> bool {
         self.lanes.has_deliveries() || self.unconfirmed.on_bulk().next().is_some()

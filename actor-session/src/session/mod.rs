@@ -17,15 +17,16 @@ mod transmit;
 
 use std::{collections::VecDeque, sync::Arc, task::Waker, time::Duration};
 
-use actor_wire::{EncodeBuffer, Instant, SystemError, later};
+use actor_wire::{Instant, SystemError, later};
 
 pub use self::incoming::IncompleteRequests;
 use self::leaving::Leaving;
 use crate::{
+    answer_queue::AnswerQueue,
     backlogs::{Backlogs, Load},
     byte_stream::ByteStreams,
     close::{CloseReason, Goodbye},
-    counted::{ByteCount, Counted},
+    counted::ByteCount,
     credit::{CreditIn, CreditOut, RESERVE},
     event::{CallKey, Delivery, Event},
     flights::Flights,
@@ -36,7 +37,7 @@ use crate::{
     input::Framing,
     items::Streams,
     keepalive::{Keepalive, Rate},
-    lanes::{Lanes, MessageKind},
+    lanes::Lanes,
     limits::Limits,
     methods::RemoteMethod,
     passing::Passing,
@@ -177,9 +178,7 @@ pub struct Session {
     /// Received bytes of all incomplete messages: calls, casts and replies.
     buffered: ByteCount,
     /// Replies that wait for credit, in order.
-    answers: VecDeque<WaitingMessage>,
-    answers_bytes: u64,
-    passing_answers: Passing,
+    answers: AnswerQueue,
     /// The time since which the peer has taken none of them.
     answers_wait_since: Option<Instant>,
     replies_out: CreditOut,
@@ -190,15 +189,6 @@ pub struct Session {
     control: WatchesAndIntroductions,
     /// The bodies of control frames that wait for the connection.
     early: Vec<Vec<u8>>,
-}
-
-/// A message from an actor of this node that waits for the peer's credit, or behind another one that does.
-#[derive(Debug)]
-struct WaitingMessage {
-    instance: u64,
-    what: MessageKind,
-    body: EncodeBuffer,
-    _counted: Counted,
 }
 
 /// Statistics of a session, for tests and tools.
@@ -444,7 +434,7 @@ impl Session {
                 .held()
                 .saturating_add(self.replies_in.held())
                 .saturating_add(self.advanced().bytes),
-            answers_bytes: self.answers_bytes,
+            answers_bytes: self.answers.bytes(),
             output_bytes: self.wire.main.output.len(),
             streams: self.streams.open(),
             anomalies: self.anomalies,

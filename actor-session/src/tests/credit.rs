@@ -132,25 +132,26 @@ fn too_many_waiting_calls_are_refused() {
 }
 
 #[test]
-fn replies_that_the_peer_does_not_take_are_bounded() {
-    let limits = Limits { replies_waiting_bytes_max: 2 * MIB as u64, ..Limits::default() };
+fn replies_that_the_peer_does_not_take_pace_their_actors_and_are_all_sent() {
+    let limits = Limits { replies_waiting_bytes_max: 4 * MIB as u64, ..Limits::default() };
     let mut pair = Pair::with(Limits::default(), limits);
-    let keys: Vec<_> = (0..20).map(|instance| pair.call(instance, 0)).collect();
+    let keys: Vec<_> = (0..16).map(|_| pair.call(1, 0)).collect();
     pair.settle();
     while let Some((inbound, _)) = pair.received() {
         pair.server.session.reply(inbound, Reply::Value(body(MIB)));
-        assert!(pair.server.session.stats().answers_bytes <= 2 * MIB as u64 + 1024);
     }
-    let mut lost = 0;
+    assert!(pair.server.session.is_paced(1) && !pair.server.session.is_paced(2));
+    let mut permits = 0;
     for key in keys {
         pair.settle();
-        match pair.poll(key) {
-            std::task::Poll::Ready(Ok(_)) => {}
-            std::task::Poll::Ready(Err(SystemError::ReplyTooLarge { .. })) => lost += 1,
-            other => panic!("{other:?}"),
+        let session = &mut pair.server.session;
+        while session.is_paced(1) && session.poll_paced_call(1, std::task::Waker::noop()).is_ready() {
+            assert!(session.stats().answers_bytes < 4 * MIB as u64);
+            permits += 1;
         }
+        assert!(matches!(pair.poll(key), std::task::Poll::Ready(Ok(_))));
     }
-    assert_eq!(lost, 10);
+    assert!((1..=3).contains(&permits) && !pair.server.session.is_paced(1), "{permits}");
 }
 
 #[test]

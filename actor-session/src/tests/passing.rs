@@ -61,8 +61,8 @@ fn short_calls_do_not_take_all_credit_from_a_large_one() {
 }
 
 #[test]
-fn a_short_reply_passes_a_large_one_of_another_actor_only_on_a_long_path() {
-    for (round_trip, passes) in [(50, true), (1, false)] {
+fn a_short_reply_passes_a_large_one_of_another_actor() {
+    for round_trip in [50, 1] {
         let mut pair = pair(Duration::from_millis(round_trip));
         let keys = [1, 2, 3, 2].map(|instance| pair.call(instance, 0));
         pair.settle();
@@ -71,6 +71,6 @@ fn a_short_reply_passes_a_large_one_of_another_actor_only_on_a_long_path() {
             pair.reply(inbound, length);
         }
         pair.settle();
-        assert_eq!([keys[2], keys[3]].map(|key| pair.poll(key).is_ready()), [passes, false]);
+        assert_eq!([keys[2], keys[3]].map(|key| pair.poll(key).is_ready()), [true, false]);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{
     collections::VecDeque,
-    task::{Poll, Wake, Waker},
+    task::{Wake, Waker},
     time::Duration,
 };
 
@@ -13,7 +13,7 @@ use super::{
     pair::{METHOD, Pair, TIMEOUT, agree, body, node, outgoing},
     raw::{Raw, define, id, request},
 };
-use crate::{CloseReason, Event, Frame, MethodKey, OutgoingCall, Reply, ReplyBody, Session, limits::Limits};
+use crate::{CloseReason, Event, Frame, MethodKey, OutgoingCall, Reply, Session, limits::Limits};
 
 const CHUNK: usize = 16 * 1024;
 
@@ -244,34 +244,6 @@ fn system_messages_are_bounded_to_the_last_byte_also_before_there_is_a_connectio
     raw.session.system(Bytes::from(vec![0; left])).unwrap();
     raw.sent();
     raw.session.system(chunk()).unwrap();
-}
-
-#[test]
-fn a_reply_is_bounded_by_the_room_for_replies_that_wait() {
-    let limits = Limits {
-        message_length_max: 1000,
-        inbound_bytes_max: 2000,
-        replies_waiting_bytes_max: 1500,
-        ..Limits::default()
-    };
-    let mut pair = Pair::with(limits.clone(), limits);
-    let keys: Vec<_> = (0..4).map(|instance| pair.call(instance, 0)).collect();
-    pair.settle();
-    // The first reply takes all credit. Two more wait, and then there is no room for another byte.
-    for length in [1000, 1000, 500, 1] {
-        let (inbound, _) = pair.received().unwrap();
-        pair.reply(inbound, length);
-    }
-    for (key, length) in keys.into_iter().zip([1000, 1000, 500, 1]) {
-        pair.settle();
-        match pair.poll(key) {
-            Poll::Ready(Ok(ReplyBody::Value(body))) => assert_eq!(body.len(), length),
-            Poll::Ready(Err(SystemError::ReplyTooLarge { length: 1, limit: 0 })) => assert_eq!(length, 1),
-            other => panic!("{other:?}"),
-        }
-    }
-    pair.settle();
-    pair.assert_at_rest();
 }
 
 #[test]

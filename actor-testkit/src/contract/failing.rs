@@ -186,7 +186,7 @@ pub async fn calls_that_wait_for_a_stopped_actor_are_answered<T: SystemUnderTest
     let mut queued = Box::pin(proxy.add(1).into_future());
     assert!(poll_once(&mut queued).await.is_none());
     seen_from::<T>(&far, &other).nothing().await.unwrap();
-    let stopped = actor.stop();
+    let stopped = actor_core::ActorRef::__stop_at(&actor, actor_core::StopTime::AfterMethod);
     control.open();
     // The running method finishes first.
     assert_eq!(running.await.unwrap(), 1);

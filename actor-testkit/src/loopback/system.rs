@@ -276,12 +276,6 @@ impl<Q: 'static> ActorSystem for LoopbackSystem<Q> {
         }
     }
 
-    fn remote_stop_after_queue(&self, target: &ActorId) {
-        if let Ok(actor) = self.local(target) {
-            actor.stop_after_queue();
-        }
-    }
-
     fn remote_terminated(&self, target: &ActorId) -> BoxFuture<'static, Terminated> {
         match self.local(target) {
             Ok(actor) => {

@@ -51,9 +51,10 @@ pub struct NodeBuilder {
     /// The environment variables that addresses come from, for errors.
     pub(crate) sources: Vec<(Address, String)>,
     pub(crate) transports: Vec<Arc<dyn Transport>>,
-    /// The timeout of calls, if it was set by itself. It then outlasts a later call of `limits`, as does `drain_time`.
+    /// The timeout of calls, if it was set by itself. It then outlasts a later call of `limits`, as do the next two.
     pub(crate) call_timeout: Option<Duration>,
     pub(crate) drain_time: Option<Duration>,
+    pub(crate) outbound_bytes: Option<u64>,
     pub(crate) plaintext: bool,
     pub(crate) has_unbounded_mailboxes: bool,
     pub(crate) joining: Joining,
@@ -266,6 +267,11 @@ impl NodeBuilder {
         {
             limits.drain_time_max = time;
         }
+        if let Some(bytes) = self.outbound_bytes
+            && limits.outbound_bytes_per_node_max == default.outbound_bytes_per_node_max
+        {
+            limits.outbound_bytes_per_node_max = bytes;
+        }
         self.node.limits = limits;
         self
     }
@@ -314,7 +320,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets a hook that is called for each one-way call that fails.
+    /// Sets a hook that is called for each one-way call that fails, or whose method returns an error.
     ///
     /// The hook runs on the node's own tasks, so it must not block. If it panics, nothing else is affected.
     #[must_use]

@@ -16,7 +16,7 @@ use std::{
 
 use actor_core::{
     __intercept::TargetName, ActorId, AnyLocal, BoxFuture, CancelToken, EntityNames, Hold, IncomingCall, MethodInfo,
-    MethodTypes, NodeId, OnceId, SystemError,
+    MethodTypes, NodeId, OnceId, StopTime, SystemError,
 };
 use bytes::Bytes;
 
@@ -218,13 +218,6 @@ pub(crate) trait Route: Send + Sync {
     fn kill(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Killing> {
         None
     }
-}
-
-/// When an actor is to stop.
-#[derive(Clone, Copy)]
-pub(crate) enum StopTime {
-    AfterMethod,
-    AfterQueue,
 }
 
 /// Stops or kills an actor, and waits until its state is gone.

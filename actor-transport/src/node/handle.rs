@@ -167,7 +167,7 @@ impl Node {
     ///   shared condition true, before either has run its method.
     /// - **Threads.** Connections stay up while the workers compute or block, because the node [adds threads](#added-threads).
     ///   If the methods only await, [`never_blocks`](SpawnOptions::never_blocks) is faster.
-    /// - **Ends.** `stop`, `stop_after_queue`, `kill`, a shutdown and the drop of the last reference act on all workers.
+    /// - **Ends.** `stop`, `kill`, a shutdown and the drop of the last reference act on all workers.
     ///
     /// A worker that awaits a call of its own pool needs another worker to be free. Otherwise the call fails at its deadline,
     /// and not with `Deadlock`. For a supervised pool, see `Child::pool`.

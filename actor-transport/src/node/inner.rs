@@ -19,20 +19,19 @@ use actor_wire::{OnDrop, compression::Compression, conceal_addresses_if};
 use tokio::sync::{Notify, oneshot};
 
 use super::{
-    HandleRole, Inner, Node, NodeStage, OnDeadLetter,
+    HandleRole, Inner, Node, NodeStage, OnDeadLetter, PeerLink,
     actors::{kept::KeptActors, lent::LentActors, table::Actors},
     calls::{
         admission::Admit,
         error_policy::ErrorPolicy,
         failures::FailureLog,
         passing::{is_for_stranger, is_noting},
-        reply_room::ReplyLengths,
     },
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     extension::Extensions,
     guests::Guests,
     intercept::Intercepting,
-    link::memory::Memory,
+    link::{memory::Memory, unsent::Evictions},
     runtimes::{Runtimes, before, runtime_has_ended},
 };
 use crate::{
@@ -80,7 +79,7 @@ impl Inner {
         Arc::new(Self {
             inbound: Memory::new(limits.inbound_bytes_per_node_max),
             outbound: Memory::new(limits.outbound_bytes_per_node_max),
-            reply_lengths: ReplyLengths::default(),
+            evictions: Evictions::default(),
             id,
             name,
             addresses,
@@ -247,8 +246,14 @@ impl Inner {
         }
     }
 
-    /// Counts a one-way message that has failed, and passes it to the program's hook.
+    /// Counts a one-way message that has failed, logs it, and passes it to the program's hook.
     pub(crate) fn dead_letter(&self, letter: &DeadLetter) {
+        self.dead_letter_from(None, letter);
+    }
+
+    /// Reports a dead letter that has come over the link `from`, if over any.
+    pub(crate) fn dead_letter_from(&self, from: Option<&PeerLink>, letter: &DeadLetter) {
+        self.failure_log.note_dead_letter(from, letter);
         self.dead_letters.fetch_add(1, Ordering::Relaxed);
         self.statistics.note_failure(&letter.actor, &letter.method, true, &|| letter.error.to_string());
         if let Some(hook) = &self.on_dead_letter {

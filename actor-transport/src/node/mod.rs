@@ -152,7 +152,7 @@ pub(crate) struct Inner {
     inbound: Arc<Memory>,
     /// Memory for data that waits to be sent to peers.
     outbound: Arc<Memory>,
-    reply_lengths: calls::reply_room::ReplyLengths,
+    evictions: link::unsent::Evictions,
     /// The [`NodeStage`].
     state: AtomicU8,
     /// Notified when the node closes.

@@ -9,7 +9,8 @@ use std::{
 use actor_core::{
     ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, Ending,
     EntityNames, Header, Hold, Internals, LinkSignal, Local, MethodInfo, MethodTypes, NodeId, OnceNumbers, OnceReply,
-    Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
+    Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, StopTime, SystemError, Terminated, WeakLocal,
+    typed_result,
 };
 use actor_wire::Instant;
 
@@ -25,7 +26,6 @@ use super::{
         reply::NodeReply,
         request::Request,
     },
-    extension::StopTime,
     link::takeover,
 };
 
@@ -125,10 +125,6 @@ impl ActorSystem for Node {
 
     fn remote_stop(&self, target: &ActorId) {
         // The request goes out even though its future is dropped.
-        drop(request(self, target, StopTime::AfterMethod));
-    }
-
-    fn remote_stop_after_queue(&self, target: &ActorId) {
         drop(request(self, target, StopTime::AfterQueue));
     }
 
@@ -226,12 +222,8 @@ impl Internals<Self> for Node {
         }))
     }
 
-    fn request_stop(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
-        request(self, target, StopTime::AfterMethod)
-    }
-
-    fn request_stop_after_queue(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
-        request(self, target, StopTime::AfterQueue)
+    fn request_stop(&self, target: &ActorId, time: StopTime) -> BoxFuture<'static, Result<(), SystemError>> {
+        request(self, target, time)
     }
 
     fn only_way_to(&self, id: &ActorId) -> Option<&Self> {

@@ -108,7 +108,11 @@ fn write_cause(error: &SystemError, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         E::Panicked { method, message: None } => write!(f, "`{method}` panicked"),
         E::BadReply { method, why } => write!(f, "the reply of `{method}` could not be decoded: {why}"),
         E::ReplyTooLarge { length, limit } => {
-            write!(f, "the result takes {length} bytes, but {}", room_for_reply(*limit))
+            write!(
+                f,
+                "the result takes {length} bytes, but there is room for only {limit} (raise `Limits::message_length_max` on both \
+                 nodes; if that allows more, see `inbound_bytes_per_node_max` of the caller's)"
+            )
         }
         E::Opaque { text } => f.write_str(text),
         E::Cancelled => f.write_str("the call was cancelled"),
@@ -144,17 +148,4 @@ fn wrong_type(actor: &str, expected: &str) -> String {
 
 fn bad_address(address: &str, why: &str) -> String {
     if address.is_empty() { why.into() } else { format!("`{address}` is not an address this node can use: {why}") }
-}
-
-/// Says why there is no room for a reply, and names the setting. Only the limit tells the causes apart.
-fn room_for_reply(limit: u64) -> String {
-    if limit == 0 {
-        return "the actor's node has no memory left for replies that wait to be sent \
-                (raise its `Limits::outbound_bytes_per_node_max`, or `replies_waiting_bytes_max` if they are for one peer)"
-            .into();
-    }
-    format!(
-        "there is room for only {limit} (raise `Limits::message_length_max` on both nodes; if that allows more, see \
-         `replies_waiting_bytes_max` of the actor's node, and `inbound_bytes_per_node_max` of the caller's)"
-    )
 }

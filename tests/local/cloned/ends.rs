@@ -22,9 +22,9 @@ async fn the_stop_hook_runs_once_after_the_running_calls_however_long_they_take(
         shared.until_begun(2).await;
         let ended = server.terminated();
         match way {
-            "stop" => drop(server.stop()),
+            "stop" => drop(crate::stopping::stop_after_method(&server)),
             "from within" => server.with_context(Box::new(|ctx| ctx.stop())).await.unwrap(),
-            "after queue" => drop(ActorRef::stop_after_queue(&server)),
+            "after queue" => drop(server.stop()),
             _ => drop(server),
         }
         sleep(60 * SECOND).await;
@@ -37,7 +37,7 @@ async fn the_stop_hook_runs_once_after_the_running_calls_however_long_they_take(
 
 #[tokio::test(start_paused = true)]
 async fn a_running_call_can_call_its_server_while_that_stops_and_others_cannot() {
-    for stop in [ActorRef::stop, ActorRef::stop_after_queue] {
+    for stop in [ActorRef::stop, crate::stopping::stop_after_method] {
         let (_node, server, shared) = started().await;
         let stops = async {
             shared.until_begun(1).await;
@@ -62,13 +62,13 @@ async fn a_call_can_wait_for_the_timer_of_a_server_without_references() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stop_after_queue_runs_the_calls_whose_condition_has_become_true() {
+async fn a_stop_runs_the_calls_whose_condition_has_become_true() {
     let (_node, server, shared) = started().await;
     (0..5).for_each(|_| server.take_item().send().unwrap());
     sleep(SECOND).await;
     shared.items.lock().unwrap().extend(0..4);
     server.put(4).send().unwrap();
-    ActorRef::stop_after_queue(&server).await;
+    server.stop().await;
     assert_eq!(shared.items.lock().unwrap().len(), 0);
 }
 

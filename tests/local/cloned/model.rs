@@ -31,8 +31,8 @@ async fn run(seed: u64) {
     }
     let ended = server.terminated();
     match end {
-        0 => drop(server.stop()),
-        1 => drop(ActorRef::stop_after_queue(&server)),
+        0 => drop(crate::stopping::stop_after_method(&server)),
+        1 => drop(server.stop()),
         2 => drop(ActorRef::kill(&server)),
         3 => drop(tokio::spawn({
             let node = node.clone();

@@ -420,8 +420,8 @@ fn each_end_of_a_server_reaches_the_calls_that_a_reader_has_handed_out() {
                 workshop.until_inside(2).await;
                 let ended = ActorRef::terminated(&server);
                 match end {
-                    "stop" => drop(ActorRef::stop(&server)),
-                    "stop after queue" => drop(ActorRef::stop_after_queue(&server)),
+                    "stop" => drop(crate::stopping::stop_after_method(&server)),
+                    "stop after queue" => drop(server.stop()),
                     "kill" => drop(ActorRef::kill(&server).await),
                     _ => _ = node.unregister("workshop"),
                 }

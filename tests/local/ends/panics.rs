@@ -114,7 +114,7 @@ async fn a_panic_in_the_drop_of_what_waits_is_contained() {
         assert!(poll!(&mut waits).is_pending() && poll!(&mut behind).is_pending());
         let ended = actor.terminated();
         if !panics {
-            drop(actor.stop());
+            drop(crate::stopping::stop_after_method(&actor));
         }
         seen.gate.add_permits(1);
         assert_eq!(running.await.is_err(), panics);

@@ -32,8 +32,8 @@ async fn a_busy_actor_ends_its_method_first_and_refuses_what_is_queued() {
         tokio::task::yield_now().await;
         let mut queued = actor.run().into_future();
         assert!(poll!(&mut queued).is_pending());
-        let one = actor.stop();
-        let two = actor.stop();
+        let one = crate::stopping::stop_after_method(&actor);
+        let two = crate::stopping::stop_after_method(&actor);
         let mut late = actor.run().into_future();
         assert!(poll!(&mut late).is_pending());
         seen.gate.add_permits(1);

@@ -2,7 +2,7 @@
 
 use std::{future::pending, sync::Arc};
 
-use distributed_actor::{ActorRef, ExitReason, Overflow, SpawnOptions, Terminated, system::RestartableActor};
+use distributed_actor::{ExitReason, Overflow, SpawnOptions, Terminated, system::RestartableActor};
 use futures::{StreamExt, channel::mpsc, stream};
 use tokio::{sync::oneshot, time::sleep};
 
@@ -130,7 +130,7 @@ async fn an_endless_stream_holds_up_neither_a_stop_after_the_queue_nor_a_shutdow
         if is_shutdown {
             node.shutdown().await;
         } else {
-            ActorRef::stop_after_queue(&rig).await;
+            rig.stop().await;
         }
         assert_eq!(log.entries().last().unwrap(), "stop");
         assert!(node.dead_letters() <= 1);

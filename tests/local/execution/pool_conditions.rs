@@ -130,7 +130,7 @@ async fn a_stop_after_the_queue_runs_the_messages_that_are_ready() {
         (0..6).for_each(|_| pool.enter(0).send().unwrap());
         pool.open().send().unwrap();
         (0..round % 4).for_each(|_| pool.enter(0).send().unwrap());
-        ActorRef::stop_after_queue(&pool).await;
+        pool.stop().await;
         assert_eq!((hall.entered.load(SeqCst), node.dead_letters()), (6 + round % 4, 0));
     }
 }
@@ -146,7 +146,7 @@ async fn calls_that_a_timer_makes_ready_run_on_all_workers_that_may_run_them() {
         sleep(SECOND * 3 / 2).await;
         let ended = pool.terminated();
         match end {
-            "queue" => drop(ActorRef::stop_after_queue(&pool)),
+            "queue" => drop(pool.stop()),
             "drop" => drop(pool),
             _ => node.shutdown().await,
         }
@@ -226,7 +226,7 @@ async fn the_own_work_of_workers_does_not_hold_up_the_end_of_a_pool() {
         if is_dropped {
             drop(pool)
         } else {
-            drop(ActorRef::stop_after_queue(&pool))
+            drop(pool.stop())
         }
         timeout(2 * SECOND, ended).await.unwrap();
     }

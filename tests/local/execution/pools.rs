@@ -94,7 +94,7 @@ fn each_of_many_calls_from_many_threads_runs_once_while_workers_panic() {
     }));
     stage.runtime.block_on(async {
         join_all(callers).await.into_iter().for_each(Result::unwrap);
-        let stops = join_all(pools.iter().map(ActorRef::stop_after_queue));
+        let stops = join_all(pools.iter().map(ActorRef::stop));
         tokio::time::timeout(LONG, stops).await.unwrap();
     });
     assert_eq!((ran.load(SeqCst), stage.node.actor_count()), (1600, 0));
@@ -177,7 +177,7 @@ async fn a_full_queue_refuses_a_send_and_lets_a_cast_wait() {
     assert_eq!(pool.takes(2, 0).timeout(SECOND).await, never_began());
     pool.takes(1, 0).cast().await.unwrap();
     assert!(log.entries().contains(&"0".into()));
-    ActorRef::stop_after_queue(&pool).await;
+    pool.stop().await;
     assert_eq!(log.entries().iter().filter(|entry| *entry == "1").count(), accepted + 1);
 }
 
@@ -206,7 +206,7 @@ async fn a_stop_ends_the_running_calls_and_the_hooks_and_fails_the_queue() {
     let pool = rigs(&node, 2, &log);
     let stop = async {
         sleep(SECOND).await;
-        pool.stop().await
+        crate::stopping::stop_after_method(&pool).await
     };
     let (first, second, third, how) = tokio::join!(biased; pool.takes(1, 2), pool.takes(2, 5), pool.takes(3, 0), stop);
     assert!(first.is_ok() && second.is_ok());
@@ -226,7 +226,7 @@ async fn accepted_messages_run_before_the_hooks_however_the_pool_ends() {
         let ended = pool.terminated();
         match end {
             "drop" => drop(pool),
-            "queue" => drop(ActorRef::stop_after_queue(&pool)),
+            "queue" => drop(pool.stop()),
             _ => node.shutdown().await,
         }
         assert_eq!((ended.await, node.dead_letters(), node.actor_count()), (Terminated::Stopped, 0, 0), "{end}");

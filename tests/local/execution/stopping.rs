@@ -166,7 +166,7 @@ async fn an_actor_can_finish_its_queue_before_it_stops() {
         let actor = node.spawn(Hooked { at_stop: log.noting(count), _next: None });
         let called: ActorRef<dyn Scripted> = caller.resolve(actor.id()).unwrap();
         (0..count).for_each(|number| called.waits_too(slowly(&log, number)).send().unwrap());
-        let stopped = ActorRef::stop_after_queue(&called);
+        let stopped = called.stop();
         assert_eq!(stopped.await, Terminated::Stopped);
         assert_eq!((log.entries(), node.dead_letters()), (numbers(count + 1), 0));
     }
@@ -178,7 +178,7 @@ async fn what_comes_after_the_request_to_stop_does_not_run() {
     let log = Log::default();
     let probe = node.spawn(Probe::default());
     probe.waits(slowly(&log, "before")).send().unwrap();
-    let stopped = ActorRef::stop_after_queue(&probe);
+    let stopped = probe.stop();
     let refused = SystemError::ActorStopped { outcome: Outcome::NotExecuted };
     assert_eq!(probe.plain(log.noting("sent")).send(), Err(refused.clone()));
     assert_eq!(probe.waits(log.noting("with options")).timeout(SECOND).send(), Err(refused.clone()));
@@ -197,7 +197,7 @@ async fn what_comes_after_the_request_to_stop_evicts_nothing() {
     let probe = node.spawn_with(Probe::default(), options);
     // The first one has found the actor idle, and takes no room.
     (0..5).for_each(|number| probe.waits(slowly(&log, number)).send().unwrap());
-    let stopped = ActorRef::stop_after_queue(&probe);
+    let stopped = probe.stop();
     (0..10).for_each(|_| drop(probe.plain(log.noting("after")).send().unwrap_err()));
     assert_eq!(stopped.await, Terminated::Stopped);
     assert_eq!((log.entries(), node.dead_letters()), (numbers(5), 0));

@@ -57,7 +57,7 @@ async fn a_stop_lets_what_is_pending_end_with_the_calls_that_it_makes() {
     let queued = begin!(actor.change(8));
     let behind = begin!(actor.note(9));
     settled().await;
-    let ended = actor.stop();
+    let ended = crate::stopping::stop_after_method(&actor);
     let late = begin!(actor.note(10));
     settled().await;
     let nested = begin!(actor.note(11));

@@ -253,7 +253,7 @@ async fn a_stop_after_the_queue_does_not_overtake_a_large_message() {
     let _server = ledger_at(&switch, SERVERS[0], &numbers).await;
     let ledger: ActorRef<Ledger> = switch.client().await.lookup(SERVERS[0], "ledger").await.unwrap();
     ledger.work(1, MS, vec![7; 2_000_000].into()).send().unwrap();
-    ActorRef::stop_after_queue(&ledger).await;
+    ledger.stop().await;
     assert_eq!(*numbers.lock().unwrap(), [1]);
 }
 

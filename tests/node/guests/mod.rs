@@ -290,7 +290,7 @@ async fn no_hook_gives_a_guest_the_operations_of_the_node() {
     let (guest, shop) = scene.guest().await;
     let cart = shop.open().await.unwrap();
     let own = guest.spawn(Shelf::default());
-    drop((cart.stop(), ActorRef::stop_after_queue(&cart)));
+    drop((cart.stop(), crate::stopping::stop_after_method(&cart)));
     assert!(is_unauthorized(ActorRef::kill(&cart).await));
     own.link(cart.clone()).await.unwrap();
     assert!(own.panic().await.is_err());

@@ -114,16 +114,3 @@ async fn a_message_that_outlasts_the_time_of_a_shutdown_is_a_dead_letter() {
     assert_eq!((shop.server.dead_letters(), lines.items()), (1, vec!["- pay ShuttingDown".to_owned()]));
     assert!(shop.paid.at_rest().await.is_empty());
 }
-
-#[tokio::test(start_paused = true)]
-async fn a_message_whose_check_hangs_is_a_dead_letter_after_the_timeout_of_a_call() {
-    for is_on_server in [true, false] {
-        let shop = Shop::start(|builder| if is_on_server { builder.intercept(wait) } else { builder }).await;
-        let till = if is_on_server { shop.till.clone() } else { ActorRef::with_interceptor(&shop.till, wait) };
-        till.pay(0).metadata("wait", "3600000").send().unwrap();
-        sleep(5 * SECOND).await;
-        assert_eq!(till.pay(1).await, Ok(1));
-        assert_eq!(shop.paid.at_rest().await, [1]);
-        assert_eq!(if is_on_server { &shop.server } else { &shop.client }.dead_letters(), 1);
-    }
-}

@@ -80,11 +80,11 @@ async fn a_slow_check_holds_up_no_other_actor_and_no_call_of_a_cloned_server() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stop_after_queue_waits_for_messages_in_interceptors() {
+async fn a_stop_waits_for_messages_in_interceptors() {
     for shop in on_both_sides().await {
         shop.till.pay(0).metadata("wait", "500").send().unwrap();
         shop.till.pay(1).send().unwrap();
-        assert_eq!(ActorRef::stop_after_queue(&shop.till).await, Terminated::Stopped);
+        assert_eq!(shop.till.stop().await, Terminated::Stopped);
         assert_eq!(shop.paid.items(), [0, 1]);
     }
 }

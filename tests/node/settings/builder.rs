@@ -44,6 +44,21 @@ async fn the_times_from_the_environment_outlast_later_limits() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_memory_for_unsent_data_comes_from_the_environment_and_outlasts_later_limits() {
+    let builder = |value| Node::builder().from_vars("SHOP", [("SHOP_OUTBOUND_BYTES_MAX", value)]);
+    // The limit has to hold two messages, of 4 MiB by default.
+    assert!(builder("1 GiB").is_ok());
+    for value in ["8Mi", "8388608"] {
+        let longer = limits(|it| it.message_length_max += 1);
+        let error = builder(value).unwrap().limits(longer).start().await.unwrap_err();
+        assert!(error.to_string().contains("`outbound_bytes_per_node_max` is 8388608"), "{error}");
+    }
+    for value in ["7Mi", "8388607", "128m", "-1Gi", "99999999999999Gi", "Mi"] {
+        assert_eq!(builder(value).unwrap_err().variable(), "SHOP_OUTBOUND_BYTES_MAX");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_call_behind_long_polls_names_the_limit_of_calls_in_flight() {
     let mut limits = Limits::default();
     limits.calls_in_flight_max = 1024;

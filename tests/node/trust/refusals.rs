@@ -102,7 +102,14 @@ fn a_node_whose_links_are_refused_warns_once() {
             }
             sleep(Duration::from_millis(100)).await;
             let cure = format!("`NodeBuilder::trust` on node {}", server.node.id());
-            assert_eq!(observer.warnings().iter().filter(|line| line.contains(&cure)).count(), lines);
+            assert_eq!(
+                observer
+                    .warnings()
+                    .iter()
+                    .filter(|line| line.contains("refuses links") && line.contains(&cure))
+                    .count(),
+                lines
+            );
         }
     });
 }

@@ -205,8 +205,8 @@ async fn end<A: Subject>(
     let have_begun_to_end =
         || books.counts().lives.iter_mut().take(lives).for_each(|life| _ = life.taken_late.get_or_insert(0));
     match books.plan.end {
-        End::Stop => drop((me.stop(), have_begun_to_end())),
-        End::StopAfterQueue => drop((ActorRef::stop_after_queue(me), have_begun_to_end())),
+        End::Stop => drop((crate::stopping::stop_after_method(me), have_begun_to_end())),
+        End::StopAfterQueue => drop((me.stop(), have_begun_to_end())),
         End::Kill => {
             let killed = ActorRef::kill(me);
             have_begun_to_end();

@@ -88,7 +88,7 @@ fields! {
     stream_bytes_max, 0, start;
     calls_waiting_max, 1, flood;
     calls_waiting_bytes_max, 1000, flood;
-    replies_waiting_bytes_max, 1000, send_long_values;
+    replies_waiting_bytes_max, 0, start;
     outbound_bytes_per_node_max, 8 << 20, flood;
     watches_max, 0, watch;
     system_messages_max, 0, gossip;

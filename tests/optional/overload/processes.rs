@@ -26,7 +26,7 @@ fn the_backend() {
 #[test]
 fn the_file_server() {
     serve_with(NodeBuilder::guests, |node| {
-        let files = node.spawn_cloned_with(Files::new(1), SpawnOptions::new().concurrency(PLACES));
+        let files = node.spawn_cloned_with(Files, SpawnOptions::new().concurrency(PLACES));
         node.register("files", &files).unwrap();
     });
 }

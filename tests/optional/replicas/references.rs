@@ -70,7 +70,7 @@ async fn signals_are_refused_and_end_no_actor() {
     let client = fleet.switch.client().await;
     let clerk: ActorRef<Clerk> = client.replicas(HOST, "clerk").unwrap();
     work(&clerk, 3).await;
-    for refused in [clerk.stop().await, ActorRef::stop_after_queue(&clerk).await, clerk.terminated().await] {
+    for refused in [clerk.stop().await, clerk.terminated().await] {
         assert!(matches!(&refused, Terminated::NodeLost(why) if why.to_string().contains("`replicas`")), "{refused}");
     }
     assert!(ActorRef::kill(&clerk).await.unwrap_err().to_string().contains("`replicas`"));

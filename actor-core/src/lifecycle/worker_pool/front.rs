@@ -71,6 +71,13 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
         self.restart_state.as_deref().and_then(StateOwner::<S>::restarter)
     }
 
+    fn wake_workers(&self) {
+        let Some(workers) = lock(&self.workers).upgrade() else { return };
+        for worker in workers.cells.iter() {
+            worker.wake_running();
+        }
+    }
+
     fn hides_stop_hook(&self) -> bool {
         !self.has_stop_hook
     }

@@ -142,29 +142,30 @@ const _: () = {
     pub enum __withdraw {}
     #[cfg(feature = "cash")]
     static __withdraw_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: "account/withdraw",
-        module: ::core::module_path!(),
-        actor: "Account",
-        method: "withdraw",
-        parameters: &[
-            ::distributed_actor::__macro::Parameter {
-                name: "cents",
-                ty: "u64",
-            },
-        ],
-        result: "Payout<u64>",
-        error: ::core::option::Option::None,
-        docs: "",
-        signature: "(u64) -> Payout<u64>",
-        is_async: true,
-        uses_context: true,
-        completes: true,
-        is_urgent: false,
-        constructs: false,
-        is_exclusive: true,
-        of_protocol: false,
-        position: 0usize,
-    });
+            name: "account/withdraw",
+            module: ::core::module_path!(),
+            actor: "Account",
+            method: "withdraw",
+            parameters: &[
+                ::distributed_actor::__macro::Parameter {
+                    name: "cents",
+                    ty: "u64",
+                },
+            ],
+            result: "Payout<u64>",
+            error: ::core::option::Option::None,
+            docs: "",
+            signature: "(u64) -> Payout<u64>",
+            is_async: true,
+            uses_context: true,
+            completes: true,
+            is_urgent: false,
+            constructs: false,
+            is_exclusive: true,
+            of_protocol: false,
+            position: 0usize,
+        })
+        .with_error_text(::distributed_actor::__macro::error_text!(Payout < u64 >));
     #[cfg(feature = "cash")]
     ::distributed_actor::__macro::inventory::submit! {
         ::distributed_actor::__macro::Registered(& __withdraw_info)
@@ -831,6 +832,11 @@ const _: () = {
         })
         .cancellable_if(
             ::core::matches!(__OWN_IMPL.completes, ::core::option::Option::Some(false)),
+        )
+        .with_error_text(
+            ::distributed_actor::__macro::error_text!(
+                Result < u64, ::std::string::String >
+            ),
         );
     ::distributed_actor::__macro::inventory::submit! {
         ::distributed_actor::__macro::Registered(& __find_info)

@@ -378,31 +378,34 @@ const _: () = {
     #[doc(hidden)]
     enum __get {}
     static __get_info: actors::__macro::MethodInfo = actors::__macro::MethodInfo::new(actors::__macro::MethodParts {
-        name: ::core::concat!(
-            ::core::concat!(::core::module_path!(), "::Cache"), "::get"
-        ),
-        module: ::core::module_path!(),
-        actor: "Cache",
-        method: "get",
-        parameters: &[
-            actors::__macro::Parameter {
-                name: "key",
-                ty: "String",
-            },
-        ],
-        result: "Result<T, Missing>",
-        error: ::core::option::Option::Some("Missing"),
-        docs: "",
-        signature: "(String) -> Result<T, Missing>",
-        is_async: true,
-        uses_context: false,
-        completes: false,
-        is_urgent: false,
-        constructs: false,
-        is_exclusive: false,
-        of_protocol: false,
-        position: 0usize,
-    });
+            name: ::core::concat!(
+                ::core::concat!(::core::module_path!(), "::Cache"), "::get"
+            ),
+            module: ::core::module_path!(),
+            actor: "Cache",
+            method: "get",
+            parameters: &[
+                actors::__macro::Parameter {
+                    name: "key",
+                    ty: "String",
+                },
+            ],
+            result: "Result<T, Missing>",
+            error: ::core::option::Option::Some("Missing"),
+            docs: "",
+            signature: "(String) -> Result<T, Missing>",
+            is_async: true,
+            uses_context: false,
+            completes: false,
+            is_urgent: false,
+            constructs: false,
+            is_exclusive: false,
+            of_protocol: false,
+            position: 0usize,
+        })
+        .with_error_text(
+            actors::__macro::error_text!(::core::result::Result < (), Missing >),
+        );
     actors::__macro::inventory::submit! {
         actors::__macro::Registered(& __get_info)
     }

@@ -256,31 +256,32 @@ const _: () = {
     }
     #[cfg(unix)]
     static __wake_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(
-            ::core::concat!(::core::module_path!(), "::Clock"), "::wake"
-        ),
-        module: ::core::module_path!(),
-        actor: "Clock",
-        method: "wake",
-        parameters: &[
-            ::distributed_actor::__macro::Parameter {
-                name: "who",
-                ty: "ActorRef<dyn Clock>",
-            },
-        ],
-        result: "Result<(), Late>",
-        error: ::core::option::Option::Some("Late"),
-        docs: "",
-        signature: "(ActorRef<dyn Clock>) -> Result<(), Late>",
-        is_async: true,
-        uses_context: true,
-        completes: false,
-        is_urgent: false,
-        constructs: false,
-        is_exclusive: true,
-        of_protocol: true,
-        position: 0usize,
-    });
+            name: ::core::concat!(
+                ::core::concat!(::core::module_path!(), "::Clock"), "::wake"
+            ),
+            module: ::core::module_path!(),
+            actor: "Clock",
+            method: "wake",
+            parameters: &[
+                ::distributed_actor::__macro::Parameter {
+                    name: "who",
+                    ty: "ActorRef<dyn Clock>",
+                },
+            ],
+            result: "Result<(), Late>",
+            error: ::core::option::Option::Some("Late"),
+            docs: "",
+            signature: "(ActorRef<dyn Clock>) -> Result<(), Late>",
+            is_async: true,
+            uses_context: true,
+            completes: false,
+            is_urgent: false,
+            constructs: false,
+            is_exclusive: true,
+            of_protocol: true,
+            position: 0usize,
+        })
+        .with_error_text(::distributed_actor::__macro::error_text!(Result < (), Late >));
     #[cfg(unix)]
     ::distributed_actor::__macro::inventory::submit! {
         ::distributed_actor::__macro::Registered(& __wake_info)

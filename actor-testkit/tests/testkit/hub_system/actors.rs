@@ -339,7 +339,7 @@ async fn remote_actors_are_stopped_killed_and_watched() {
     assert_eq!(stopped.stop().await, Terminated::Stopped);
     drained.nap(SECOND).send().unwrap();
     drained.nap(SECOND).send().unwrap();
-    assert_eq!(ActorRef::stop_after_queue(&drained).await, Terminated::Stopped);
+    assert_eq!(drained.stop().await, Terminated::Stopped);
     assert_eq!(group.members(), std::slice::from_ref(&killed));
     assert_eq!(ActorRef::kill(&killed).await, Ok(()));
     assert!(!ActorRef::is_alive(&stopped));

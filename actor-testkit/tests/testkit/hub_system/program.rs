@@ -243,12 +243,6 @@ impl ActorSystem for Station {
         }
     }
 
-    fn remote_stop_after_queue(&self, target: &ActorId) {
-        if let Some(actor) = self.asked(target) {
-            actor.stop_after_queue();
-        }
-    }
-
     fn remote_kill(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
         match self.asked(target) {
             Some(actor) => Box::pin(actor.kill()),

@@ -80,11 +80,7 @@ async fn a_missing_ability_says_so_and_no_living_actor_counts_as_ended() {
     let (near, far) = stations();
     let greeter = spawn(&near, Greeter);
     let remote = ActorRef::<Greeter>::resolve(&far, *greeter.id()).unwrap();
-    let lacks = [
-        (remote.terminated().await, "remote_terminated"),
-        (remote.stop().await, "remote_stop"),
-        (ActorRef::stop_after_queue(&remote).await, "remote_stop_after_queue"),
-    ];
+    let lacks = [(remote.terminated().await, "remote_terminated"), (remote.stop().await, "remote_stop")];
     for (how, method) in lacks {
         assert!(matches!(how, Terminated::NodeLost(_)));
         assert!(how.to_string().starts_with("a remote actor cannot be"), "{how}");

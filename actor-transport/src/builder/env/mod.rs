@@ -48,6 +48,7 @@ impl NodeBuilder {
     /// | `TRUST` | the peers to [`trust`](Self::trust): names in certificates, `secret` for those with the shared secret, or `all` |
     /// | `TRUSTED_PROXIES` | the IP addresses of [trusted proxies](Self::trusted_proxy) |
     /// | `CALL_TIMEOUT`, `DRAIN_TIME` | the default timeout of calls, and the time for calls at shutdown: `500ms`, `10s`, `2m` |
+    /// | `OUTBOUND_BYTES_MAX` | [`outbound_bytes_per_node_max`](crate::Limits::outbound_bytes_per_node_max), in bytes or as `128Mi` or `2Gi` |
     /// | `DANGER_ALLOW_PLAINTEXT` | `true` for [`danger_allow_plaintext`](Self::danger_allow_plaintext) |
     ///
     /// Lists are separated by commas. Spaces around values and the letter case of keywords do not matter. Renewed
@@ -161,6 +162,11 @@ impl NodeBuilder {
             self.drain_time = Some(time);
             self.node.limits.drain_time_max = time;
             self.node.limits.validate().map_err(|error| variables.error(Variable::DrainTime, error))?;
+        }
+        if let Some(bytes) = variables.one(Variable::OutboundBytesMax, values::bytes)? {
+            self.outbound_bytes = Some(bytes);
+            self.node.limits.outbound_bytes_per_node_max = bytes;
+            self.node.limits.validate().map_err(|error| variables.error(Variable::OutboundBytesMax, error))?;
         }
         Ok(())
     }

@@ -94,6 +94,20 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
     Duration::try_from_secs_f64(number * seconds).map_err(|_| wrong())
 }
 
+/// Parses a number of bytes, with or without the units that Kubernetes uses for memory.
+pub(super) fn bytes(text: &str) -> Result<u64, String> {
+    let wrong = || expected("a number of bytes such as `128Mi` or `2Gi`", text);
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let factor = match &*unit.to_ascii_lowercase() {
+        "" => 1,
+        "mi" | "mib" => 1 << 20,
+        "gi" | "gib" => 1 << 30,
+        _ => return Err(wrong()),
+    };
+    let number: u64 = number.trim().parse().map_err(|_| wrong())?;
+    number.checked_mul(factor).ok_or_else(wrong)
+}
+
 /// Reads a shared secret. The errors repeat neither the file's content nor its path, which may be the secret itself.
 #[cfg(feature = "proofs")]
 pub(super) fn secret_in_file(path: &str) -> Result<[u8; 32], String> {

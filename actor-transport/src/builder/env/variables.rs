@@ -58,6 +58,7 @@ variables! {
     TrustedProxies = "TRUSTED_PROXIES",
     CallTimeout = "CALL_TIMEOUT",
     DrainTime = "DRAIN_TIME",
+    OutboundBytesMax = "OUTBOUND_BYTES_MAX",
     DangerAllowPlaintext = "DANGER_ALLOW_PLAINTEXT",
 }
 

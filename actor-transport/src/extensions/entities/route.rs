@@ -5,7 +5,8 @@ use std::{any::TypeId, sync::Arc, task::Waker, time::Duration};
 use actor_core::{
     __intercept::{Interceptors, TargetName},
     __json::stable_hash,
-    ActorId, AnyLocal, BoxFuture, EntityNames, Header, Hold, OnceId, SystemError, calendar_distance, calendar_time,
+    ActorId, AnyLocal, BoxFuture, EntityNames, Header, Hold, OnceId, StopTime, SystemError, calendar_distance,
+    calendar_time,
 };
 use actor_entity::EntityId;
 
@@ -26,7 +27,7 @@ use crate::node::{
         request::Request,
         send::{Replying, Sending, failed},
     },
-    extension::{Extension, Killing, Route, StopTime},
+    extension::{Extension, Killing, Route},
     forwarder::{Locator, forward_call_with, forward_request},
 };
 

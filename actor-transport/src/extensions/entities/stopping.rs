@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actor_core::{ActorId, AnyLocal, BoxFuture, Header, SystemError};
+use actor_core::{ActorId, AnyLocal, BoxFuture, Header, StopTime, SystemError};
 use actor_entity::EntityId;
 
 use super::{guesses::release_found, names::moving, route::ask_at_entity, search::ask_behind, table::Entities};
@@ -10,7 +10,7 @@ use crate::node::{
     Inner, Node, PeerLink,
     actors::signals::{self, STOP, STOP_AFTER_QUEUE},
     calls::operation::{Handler, Responder},
-    extension::{Extension, StopTime},
+    extension::Extension,
 };
 
 /// Asks an entity to stop, in order with this node's calls, and waits until it is unloaded.
@@ -52,10 +52,7 @@ async fn stop_there(inner: &Arc<Inner>, id: &EntityId, actor: ActorId, time: Sto
 
 /// Asks an entity of this node to stop now. The result waits until it is unloaded.
 fn stop_here(entity: AnyLocal<Node>, time: StopTime) -> impl Future<Output = Result<(), SystemError>> {
-    match time {
-        StopTime::AfterMethod => entity.stop(),
-        StopTime::AfterQueue => entity.stop_after_queue(),
-    }
+    entity.stop_at(time);
     async move {
         entity.unloaded().await;
         Ok(())
@@ -74,9 +71,8 @@ pub(super) fn handlers() -> [Handler; 2] {
 
 /// Serves a peer's request to stop. An ordinary actor is left to the node's usual handlers, which these replace.
 fn serve(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>, time: StopTime) {
-    match (link.inner.actors.open_to_peers(instance).filter(AnyLocal::is_stored), time) {
-        (Some(entity), _) => reply.later(stop_here(entity, time)),
-        (None, StopTime::AfterMethod) => signals::stop(link, instance, reply),
-        (None, StopTime::AfterQueue) => signals::stop_after_queue(link, instance, reply),
+    match link.inner.actors.open_to_peers(instance).filter(AnyLocal::is_stored) {
+        Some(entity) => reply.later(stop_here(entity, time)),
+        None => signals::stop(link, instance, reply, time),
     }
 }

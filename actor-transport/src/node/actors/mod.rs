@@ -16,6 +16,8 @@ mod tally;
 pub(crate) mod watch;
 pub(crate) mod watches;
 
+use actor_core::StopTime;
+
 use self::{
     lookup::LOOK_UP,
     signals::{KILL, LINK, STOP, STOP_AFTER_QUEUE},
@@ -36,9 +38,9 @@ impl Extension for SharedActors {
     fn operations(&self) -> Vec<Handler> {
         let own = [
             LOOK_UP.handler(lookup::serve),
-            STOP.handler(signals::stop),
+            STOP.handler(|link, instance, reply| signals::stop(link, instance, reply, StopTime::AfterMethod)),
             STOP_AFTER_QUEUE.handler(|link, instance, reply| {
-                link.in_turn(instance, move |link| signals::stop_after_queue(link, instance, reply));
+                link.in_turn(instance, move |link| signals::stop(link, instance, reply, StopTime::AfterQueue));
             }),
             KILL.handler(signals::serve_kill),
             LINK.handler(signals::link_signal),

@@ -5,7 +5,9 @@ use std::{
     sync::{Arc, Once},
 };
 
-use actor_core::{ActorId, BoxFuture, Header, LinkSignal, NetworkError, OneLine, Outcome, SystemError};
+use actor_core::{
+    ActorId, BoxFuture, DeadLetter, Header, LinkSignal, NetworkError, OneLine, Outcome, StopTime, SystemError,
+};
 use actor_wire::now_or_never;
 use tokio::sync::oneshot;
 
@@ -13,7 +15,7 @@ use super::watch::{LinkingActors, WATCH, begin_watch};
 use crate::node::{
     Inner, Node, PeerLink,
     calls::operation::{NODE_INSTANCE, Needs, Operation, Permission, Responder},
-    extension::{Killing, StopTime},
+    extension::Killing,
     forwarder::forward_signal,
 };
 
@@ -36,8 +38,7 @@ pub(super) static LINK: Operation<(u64, ActorId, LinkSignal), ()> =
 /// A request to an actor that runs no method, and has no result.
 #[derive(Clone)]
 pub(crate) enum Signal {
-    Stop,
-    StopAfterQueue,
+    Stop(StopTime),
     /// News from the actor with this id, which is or was linked to the receiver.
     Link(ActorId, LinkSignal),
 }
@@ -79,11 +80,7 @@ fn request_now(node: &Node, target: &ActorId, time: StopTime) -> BoxFuture<'stat
     if let Some(stopping) = inner.extensions.route(target).and_then(|route| route.stop(inner, target, time)) {
         return detach(inner, Ok(stopping));
     }
-    let sent = match time {
-        StopTime::AfterMethod => Signal::Stop,
-        StopTime::AfterQueue => Signal::StopAfterQueue,
-    };
-    let refusal = signal(node, target, sent);
+    let refusal = signal(node, target, Signal::Stop(time));
     Box::pin(async {
         let Some(refusal) = refusal else { return Ok(()) };
         Err(SystemError::Network(refusal.await))
@@ -112,16 +109,15 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Stop
     if target.node() == inner.id {
         let actor = inner.local(target).ok()?;
         match sent {
-            Signal::Stop => actor.stop(),
-            Signal::StopAfterQueue => actor.stop_after_queue(),
+            Signal::Stop(time) => actor.stop_at(time),
             Signal::Link(from, news) => actor.link_signal(from, news),
         }
         return None;
     }
     let link = node.link_to(target.node()).ok()?;
     match sent {
-        Signal::Stop => Some(send_stop(link, instance)),
-        Signal::StopAfterQueue => Some(send_stop_after_queue(&link, instance)),
+        Signal::Stop(StopTime::AfterMethod) => Some(send_stop(link, instance)),
+        Signal::Stop(StopTime::AfterQueue) => Some(send_stop_after_queue(&link, instance)),
         Signal::Link(from, news) => {
             // A guest has to watch the actor that links to its own, although it may have no reference to that actor.
             let is_new = matches!(news, LinkSignal::Link | LinkSignal::Depend);
@@ -165,19 +161,25 @@ fn send_stop(link: Arc<PeerLink>, instance: u64) -> StopRefusal {
 }
 
 /// Asks a peer to stop an actor after its queue. The request stays behind this node's earlier calls and casts to the
-/// actor. A task waits for the reply, so that dropping the result does not cancel the request.
+/// actor. A task waits for the reply, so that dropping the result does not cancel the request. A refusal is a dead letter then.
 fn send_stop_after_queue(link: &Arc<PeerLink>, instance: u64) -> StopRefusal {
     let header = Header::new(link.inner.settings.call_timeout_max);
     let asking = STOP_AFTER_QUEUE.ask_behind(link, Some(instance), &instance, &header);
     let (sender, receiver) = oneshot::channel();
-    link.inner.runtimes.run(Box::pin(async { drop(sender.send(asking.await)) }));
+    let inner = link.inner.clone();
     let peer = link.peer();
+    link.inner.runtimes.run(Box::pin(async move {
+        let Err(error) = asking.await else { return };
+        // A node that shuts down stops the actor anyway.
+        let is_refused = error.outcome() == Outcome::NotExecuted && error != SystemError::ShuttingDown;
+        if is_refused && let Err(error @ SystemError::Unauthorized { .. }) = sender.send(error) {
+            inner.dead_letter(&DeadLetter::new(ActorId::new(peer, instance).to_string(), STOP.name(), error));
+        }
+    }));
     Box::pin(async move {
         match receiver.await {
-            // A node that shuts down stops the actor anyway.
-            Ok(Err(SystemError::ShuttingDown)) => pending().await,
-            Ok(Err(error)) if error.outcome() == Outcome::NotExecuted => NetworkError::new(peer, error.to_string()),
-            _ => pending().await,
+            Ok(error) => NetworkError::new(peer, error.to_string()),
+            Err(_) => pending().await,
         }
     })
 }
@@ -189,18 +191,10 @@ fn begin(inner: &Inner, mut task: BoxFuture<'static, ()>) {
     }
 }
 
-/// Serves a peer's `STOP`. An unknown actor is no error.
-pub(crate) fn stop(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>) {
+/// Serves a peer's `STOP`, or its `STOP_AFTER_QUEUE` whose turn has come. An unknown actor is no error.
+pub(crate) fn stop(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>, time: StopTime) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
-        actor.stop();
-    }
-    reply.send(Ok(()));
-}
-
-/// Serves a peer's `STOP_AFTER_QUEUE` whose turn has come. An unknown actor is no error.
-pub(crate) fn stop_after_queue(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>) {
-    if let Some(actor) = link.inner.actors.open_to_peers(instance) {
-        actor.stop_after_queue();
+        actor.stop_at(time);
     }
     reply.send(Ok(()));
 }

@@ -27,7 +27,7 @@ pub(crate) struct CalledMethod {
     pub(crate) types: MethodTypes,
     /// How the peer writes the arguments, if it has another version of the method.
     pub(crate) written: Option<WrittenArguments>,
-    /// `false` if the peer has another version, and `written` is not known until the interceptors have let the call in.
+    /// `false` if the peer has another version, and `written` is not known until the peer has sent its schema.
     pub(crate) is_compared: bool,
 }
 
@@ -55,7 +55,7 @@ impl CalledMethod {
 #[inline(always)]
 pub(crate) fn begin(link: &Arc<PeerLink>, callee: &CalledMethod, call: ArrivedCall) -> Option<CancelToken> {
     let CalledMethod { target, info, written, .. } = callee;
-    let ArrivedCall { instance, header, mut body, compression, mut reply, inline, .. } = call;
+    let ArrivedCall { instance, header, mut body, compression, mut reply, inline } = call;
     if let Some(algorithm) = compression {
         match link.decompress_arguments(algorithm, info.name(), &body) {
             Ok(plain) => body = plain,

@@ -88,7 +88,6 @@ impl PeerLink {
     #[inline]
     pub(super) fn decompress_reply(&self, reply: ArrivedReply) -> Result<ReplyBody, SystemError> {
         // A plain reply, too, is refused for lack of memory only if it is longer than a chunk.
-        // The error's limit is not 0, which would blame the memory of the actor's node.
         let limit = u64::from(self.inner.limits.chunk_length_max);
         let _memory = match reply.decompressed_length() {
             Some(length) if length > limit => {

@@ -184,6 +184,9 @@ impl EncodedReply {
     }
 
     pub(crate) fn on_failure(mut self, error: SystemError) {
+        if let (Some(ReplyTo::Nowhere(_)), Some(call)) = (&self.to, &mut self.served) {
+            call.set_one_way();
+        }
         self.note_failure(&error);
         if let Some(ReplyTo::Nowhere(actor)) = self.to {
             return self.inner.dead_letter(&DeadLetter::new(actor.to_string(), self.method.name(), error));

@@ -4,11 +4,11 @@
 //!
 //! Each kind of error has at most one warning a minute. A line leaves out the credential that a refusal quotes.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use actor_core::{
-    __macro::MethodParts, __spans::note_refusal, ActorId, CallSide, ErrorType, Header, LogLimit, MethodInfo, OneLine,
-    Outcome, SystemError, TraceParent,
+    __macro::MethodParts, __spans::note_refusal, ActorId, CallSide, DeadLetter, DeadLetterLog, ErrorType, Header,
+    LogLimit, MethodInfo, NodeId, OneLine, Outcome, SystemError, TraceParent,
 };
 use actor_wire::{Instant, forms::Refusal, now};
 
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     node::{Inner, PeerLink},
-    protocol::{InboundCall, RemoteMethod},
+    protocol::{CloseReason, InboundCall, RemoteMethod},
 };
 
 const TARGET: &str = "distributed_actor";
@@ -36,6 +36,7 @@ pub(crate) struct CallRecord {
     /// `None` until the method is found.
     method: Option<&'static MethodInfo>,
     stage: Stage,
+    is_one_way: bool,
     /// Set only if a subscriber may want the call's span.
     trace: Option<Box<TraceParent>>,
     /// The deadline and the timeout of a peer's call that has reached its actor.
@@ -77,25 +78,33 @@ pub(crate) struct FailureLog {
     failed: LogLimit,
     no_server: LogLimit,
     shortened: LogLimit,
+    dead_letters: DeadLetterLog,
+    unconfirmed: LogLimit,
     /// Each admits one timeout of a method in a minute, which then gets no warning.
     spared_timeouts: [LogLimit; 2],
 }
 
 impl CallRecord {
     /// A record that reports nothing.
-    pub(crate) const NONE: Self = Self { method: None, stage: Stage::Reported, trace: None, limit: None };
+    pub(crate) const NONE: Self =
+        Self { method: None, stage: Stage::Reported, trace: None, is_one_way: false, limit: None };
 
     /// Creates the record of a peer's request.
     #[inline]
     pub(crate) fn of_peer(inner: &Inner, call: &InboundCall) -> Self {
         let trace = if inner.settings.wants_spans() { trace_of(call) } else { None };
-        Self { method: None, stage: Stage::Arrived, trace, limit: None }
+        Self { method: None, stage: Stage::Arrived, trace, is_one_way: false, limit: None }
     }
 
     /// Creates the record of a call that this node passes to one of its actors.
     fn at_actor(inner: &Inner, method: &'static MethodInfo, trace: Option<TraceParent>) -> Self {
         let trace = if inner.settings.wants_spans() { trace.map(Box::new) } else { None };
-        Self { method: Some(method), stage: Stage::AtActor, trace, limit: None }
+        Self { method: Some(method), stage: Stage::AtActor, trace, is_one_way: false, limit: None }
+    }
+
+    /// Notes that the call is a one-way message. Its failure then gets no warning here, because its dead letter has one.
+    pub(crate) fn set_one_way(&mut self) {
+        self.is_one_way = true;
     }
 
     /// Notes that the call is passed to its actor.
@@ -159,23 +168,15 @@ impl CallRecord {
         if !has_begun {
             note_refusal(&call.inner.settings, method, &call.actor, self.trace.as_deref().copied(), error);
         }
-        if needs_attention(error) {
+        if needs_attention(error) && !self.is_one_way {
             call.warn(method, has_begun, error);
         }
     }
 
-    /// Reports that the call is refused. A hook or an interceptor may have quoted its credential, which is left out.
+    /// Reports that the call is refused.
     #[cold]
     pub(crate) fn refused(&mut self, call: Served<'_>, header: &Header, error: &SystemError) {
-        let credential = header.rare.as_ref().and_then(|rare| rare.credential.as_ref());
-        let secret = credential.map_or("", |credential| credential.reveal());
-        let hide = |text: &str| without(secret, text).into();
-        match error {
-            _ if error.retry_after().is_some() => self.failed(call, error),
-            SystemError::Unauthorized { why } => self.failed(call, &SystemError::Unauthorized { why: hide(why) }),
-            SystemError::Overloaded { what } => self.failed(call, &SystemError::Overloaded { what: hide(what) }),
-            _ => self.failed(call, error),
-        }
+        self.failed(call, &without_credential(header, error));
     }
 
     /// Returns the method and the stage of a call that counts, and was not reported before.
@@ -183,6 +184,28 @@ impl CallRecord {
         let stage = std::mem::replace(&mut self.stage, Stage::Reported);
         if stage == Stage::Reported { None } else { Some((self.method?, stage)) }
     }
+}
+
+/// Returns a refusal without the credential, which a hook or an interceptor may have quoted.
+pub(super) fn without_credential(header: &Header, error: &SystemError) -> SystemError {
+    let credential = header.rare.as_ref().and_then(|rare| rare.credential.as_ref());
+    let secret = credential.map_or("", |credential| credential.reveal());
+    match error {
+        _ if error.retry_after().is_some() => error.clone(),
+        SystemError::Unauthorized { why } => SystemError::Unauthorized { why: without(secret, why).into() },
+        SystemError::Overloaded { what } => SystemError::Overloaded { what: without(secret, what).into() },
+        _ => error.clone(),
+    }
+}
+
+/// Returns what the log may say about the failure of a call, which has come over the link `from` if over any. `details`
+/// names what has the rest.
+fn cause_of(error: &SystemError, from: Option<&PeerLink>, details: &str) -> String {
+    // The reason of this error may quote an argument.
+    let SystemError::BadArguments { .. } = error else { return error.to_string() };
+    let is_of_guest = from.is_some_and(|link| !link.is_trusted());
+    let trust = if is_of_guest { ", or have a reference that needs `trust`" } else { "" };
+    format!("its arguments could not be decoded{trust}; {details} says why")
 }
 
 /// Removes a secret from a text, also where it is quoted as by `Debug`, or without the white space around it.
@@ -228,6 +251,10 @@ impl OwnCall {
         Box::new(Self { inner: inner.clone(), actor, record: CallRecord::at_actor(inner, method, trace) })
     }
 
+    pub(crate) fn set_one_way(&mut self) {
+        self.record.set_one_way();
+    }
+
     pub(crate) fn set_begun(&mut self, has_begun: bool) {
         self.record.set_begun(has_begun);
     }
@@ -266,14 +293,7 @@ impl<'a> Served<'a> {
         let limit = if has_begun { &log.failed } else { &log.refused };
         let is_rate_limit = error.retry_after().is_some();
         let Some(line) = limit.admit((ErrorType::of(error).name(), is_rate_limit)) else { return };
-        let cause: &dyn fmt::Display = match error {
-            // The reason may quote an argument.
-            SystemError::BadArguments { .. } if self.from.is_some_and(|link| !link.is_trusted()) => {
-                &"its arguments could not be decoded, or have a reference that needs `trust`; the caller's error says why"
-            }
-            SystemError::BadArguments { .. } => &"its arguments could not be decoded; the caller's error says why",
-            error => error,
-        };
+        let cause = cause_of(error, self.from, "the caller's error");
         let identity = self.from.and_then(|link| link.identity.get());
         tracing::warn!(
             target: TARGET,
@@ -288,15 +308,41 @@ impl<'a> Served<'a> {
     }
 }
 
-/// Reports a peer's request that gets no answer from a `NodeReply`.
+/// Counts a peer's request that gets no answer from a `NodeReply`. Writes no warning.
 #[cold]
 pub(crate) fn report_dropped(link: &PeerLink, instance: u64, called: &RemoteMethod, error: &SystemError) {
-    let mut record = CallRecord { stage: Stage::Arrived, ..CallRecord::NONE };
+    let mut record = CallRecord { stage: Stage::Arrived, is_one_way: true, ..CallRecord::NONE };
     record.identify(instance, called);
     record.failed(Served::of_peer(link, instance), error);
 }
 
 impl FailureLog {
+    /// Writes a warning for a dead letter, which has come over the link `from` if over any.
+    pub(crate) fn note_dead_letter(&self, from: Option<&PeerLink>, letter: &DeadLetter) {
+        // The node's own messages fail while all is well, as when both nodes shut down.
+        if letter.method.starts_with(OPERATION_PREFIX) && !needs_attention(&letter.error) {
+            return;
+        }
+        let cause = cause_of(&letter.error, from, "the dead letter in `NodeBuilder::on_dead_letter`");
+        let remote = from.and_then(|link| link.identity.get()).map(|peer| peer.remote());
+        self.dead_letters.note(letter, &cause, remote.as_ref().map(|remote| remote as _));
+    }
+
+    /// Writes a warning for the messages that were in the network when a connection broke.
+    #[cold]
+    pub(crate) fn note_unconfirmed(&self, peer: NodeId, messages: usize, why: &CloseReason) {
+        if let Some(line) = self.unconfirmed.admit(peer) {
+            tracing::warn!(
+                target: CALLER_TARGET,
+                %peer,
+                messages,
+                why = %OneLine(why),
+                skipped = line.skipped,
+                "a connection was lost, and the latest one-way messages on it may not have arrived"
+            );
+        }
+    }
+
     /// Writes the whole text of a method's error, of which a guest or the client of a gateway gets only the beginning.
     #[cold]
     pub(crate) fn note_shortened(&self, method: &str, whole: &str) {

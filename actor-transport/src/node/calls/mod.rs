@@ -3,7 +3,6 @@
 pub(crate) mod admission;
 pub(crate) mod any_value;
 pub(crate) mod arguments;
-mod arguments_room;
 pub(crate) mod begin;
 pub(crate) mod callee_versions;
 mod compression;
@@ -19,7 +18,6 @@ pub(crate) mod passing;
 pub(crate) mod pending;
 pub(crate) mod reply;
 pub(crate) mod reply_cell;
-pub(crate) mod reply_room;
 pub(crate) mod request;
 pub(crate) mod running;
 pub(crate) mod send;

@@ -12,9 +12,8 @@ use bytes::Bytes;
 use super::{
     any_value::{Encodable, Thrown},
     error_policy::opaque_text_of,
-    failures::{CallRecord, Served},
+    failures::{CallRecord, Served, without_credential},
     passing::{Passed, noting_for},
-    reply_room::{self, ReplyRoom},
 };
 use crate::{
     node::PeerLink,
@@ -39,8 +38,6 @@ pub struct NodeReply {
     pub(crate) call: CallRecord,
     /// Set if interceptors wait for the end of the call.
     observer: Option<Observer>,
-    /// Set if the reply may be long.
-    pub(super) room: Option<Box<ReplyRoom>>,
     answered: bool,
 }
 
@@ -62,7 +59,7 @@ impl NodeReply {
         if matches!(kind, InboundKind::Cast(_)) {
             link.cast_begun();
         }
-        Self { link, kind, instance, method, call, observer: None, room: None, answered: false }
+        Self { link, kind, instance, method, call, observer: None, answered: false }
     }
 
     /// Has the end of the call reported to its interceptors.
@@ -92,12 +89,12 @@ impl NodeReply {
         self.failed(error);
     }
 
-    /// Fails a call that the hooks or the interceptors may have seen.
+    /// Fails a call that the hooks or the interceptors may have seen. Only the caller gets a credential that `error` quotes.
     #[cold]
     pub(crate) fn refuse(mut self, header: &Header, error: SystemError) {
-        self.call.identify(self.instance, &self.method);
-        self.call.refused(Served::of_peer(&self.link, self.instance), header, &error);
-        self.failed(error);
+        let hidden = without_credential(header, &error);
+        self.note_failure(&hidden);
+        self.failed(if self.is_one_way() { hidden } else { error });
     }
 
     /// Redirects the result of a call that is to take effect once. The result goes to the returned `OnceReply`, which has it
@@ -108,9 +105,7 @@ impl NodeReply {
         let method = self.method.clone();
         // A second `NodeReply` takes over the peer's call. `Cast(None)` is only a placeholder until `once` exists.
         let kind = std::mem::replace(&mut self.kind, InboundKind::Cast(None));
-        let room = self.room.take();
-        let to_peer =
-            Self { link, kind, method, call: CallRecord::NONE, observer: self.observer.take(), room, ..*self };
+        let to_peer = Self { link, kind, method, call: CallRecord::NONE, observer: self.observer.take(), ..*self };
         let once = OnceReply::new(id, move |result| match result {
             Ok(result) => to_peer.send_recorded(result),
             Err(error) => to_peer.fail(error),
@@ -140,7 +135,8 @@ impl NodeReply {
     /// Answers with the method's own error.
     pub(crate) fn threw(mut self, Thrown { encodable, error, class }: Thrown<'_>) {
         self.count_thrown(class);
-        if self.link.inner.errors.allows_type(error.type_id()) {
+        // The cell has reported the error of a message.
+        if self.is_one_way() || self.link.inner.errors.allows_type(error.type_id()) {
             let thrown = true;
             let ((), shortened) = with_shortened_error(|| self.answer(thrown, |body| encodable.encode(body)));
             if let Some(whole) = shortened {
@@ -210,7 +206,7 @@ impl NodeReply {
             InboundKind::Once(once) => once.fail(error),
             InboundKind::Cast(_) => {
                 let actor = ActorId::new(self.link.inner.id, self.instance).to_string();
-                self.link.inner.dead_letter(&DeadLetter::new(actor, &*self.method.name, error));
+                self.link.inner.dead_letter_from(Some(&self.link), &DeadLetter::new(actor, &*self.method.name, error));
                 self.done();
             }
         }
@@ -240,10 +236,7 @@ impl NodeReply {
             is_wanted = session.is_wanted(key);
             body.fit(session.agreed().message_length_max);
             let length = body.len() as u64;
-            let mut limit = session.agreed().message_length_max;
-            if length <= limit && !reply_room::admit(&self.link, self.method.hash, self.room.as_deref(), body.len()) {
-                limit = 0;
-            }
+            let limit = session.agreed().message_length_max;
             if length > limit {
                 let error = failure.insert(SystemError::ReplyTooLarge { length, limit });
                 return session.reply(key, Reply::System(error.clone()));
@@ -276,6 +269,9 @@ impl NodeReply {
     #[cold]
     fn note_failure(&mut self, error: &SystemError) {
         self.call.identify(self.instance, &self.method);
+        if self.is_one_way() {
+            self.call.set_one_way();
+        }
         self.call.failed(Served::of_peer(&self.link, self.instance), error);
     }
 

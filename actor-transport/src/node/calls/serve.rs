@@ -7,20 +7,18 @@ use actor_wire::{Instant, Terminated, forms::unknown_operation, now};
 
 use super::{
     admission::{admit_call, admit_unknown},
-    arguments_room,
     begin::{CallTarget, CalledMethod, begin},
     failures::{CallRecord, report_dropped},
     operation::{NODE_INSTANCE, is_operation},
     reply::{InboundKind, NodeReply},
-    reply_room,
-    serving::{ArrivedCall, CallWait, PeerRequests},
+    serving::{ArrivedCall, PeerRequests},
 };
 use crate::{
     node::{
         Inner, NodeStage, PeerLink,
         actors::watch::serve_watch,
         extension::{ExtensionMethod, FoundMethod},
-        intercept::served::intercept,
+        intercept::{preparation::needs_preparation, served::intercept},
         link::{reader_state::ReaderState, takeover},
         runtimes::block_in_place,
     },
@@ -39,17 +37,23 @@ pub(crate) fn serve(link: &Arc<PeerLink>, reader: Box<ReaderState>) -> AfterServ
     let in_order = link.session_order.begin();
     let mut turn = ReaderTurn { inner: &link.inner, link, reader: Some(reader), last: None };
     let served = turn.serve(in_order.is_last());
-    let Some(mut reader) = turn.reader else {
+    let Some(reader) = turn.reader else {
         // Another task has taken over the reading, and has ended this turn. Dropping the guard would end it twice.
         std::mem::forget(in_order);
         link.inner.runtimes.stalls.reader_returned();
         return None;
     };
-    reader.serving.end_turn();
     Some((reader, served))
 }
 
-/// One turn of a reader: it serves the peer's requests until none is left, one has to wait, or its time is over.
+/// Why a call cannot run.
+struct Failure {
+    error: SystemError,
+    /// The method as which the hooks have admitted the call, if they have. The interceptors then see it, too.
+    admitted_as: Option<&'static MethodInfo>,
+}
+
+/// One turn of a reader: it serves the peer's requests until none is left, or its time is over. It never waits for a call.
 struct ReaderTurn<'a> {
     inner: &'a Arc<Inner>,
     link: &'a Arc<PeerLink>,
@@ -60,7 +64,7 @@ struct ReaderTurn<'a> {
 }
 
 impl ReaderTurn<'_> {
-    /// Serves the events in order, beginning with a call that has waited. Fails if the peer has said goodbye.
+    /// Serves the events in order. Fails if the peer has said goodbye.
     ///
     /// `is_newest` is `false` if the peer has a newer session. Calls and casts are then dropped.
     fn serve(&mut self, is_newest: bool) -> Result<(), CloseReason> {
@@ -76,16 +80,8 @@ impl ReaderTurn<'_> {
         let arrived = reader.budget.arrived;
         let half = reader.serving.half.take();
         let inline = reader.budget.allows_inline() && !self.inner.runtimes.stalls.has_blocked_reader();
-        if let Some(call) = reader.serving.waiting.take() {
-            if call.reply.key().is_some_and(|key| cancelled.binary_search(&key).is_ok()) {
-                call.reply.fail(SystemError::Cancelled);
-            } else if is_newest && !self.link.is_closed() {
-                self.run(*call);
-            }
-        }
         let mut served = 0;
         while let Some(reader) = &mut self.reader
-            && reader.serving.waiting.is_none()
             && let Some(event) = reader.serving.events.pop_front()
         {
             // The first half of the replies leaves now, so that the peer works on them while the rest is served.
@@ -99,15 +95,18 @@ impl ReaderTurn<'_> {
                 }
                 // The peer can no longer receive the answers, and may already be calling over its next connection.
                 // Calls that are left from this one would then run after the newer ones.
-                Event::Call(_, call) | Event::Cast(_, call) if !is_newest || self.link.is_closed() => {
+                Event::Call(_, call) if !is_newest || self.link.is_closed() => {
                     report_dropped(self.link, call.instance, &call.method, &SystemError::Cancelled);
+                }
+                Event::Cast(key, call) if !is_newest || self.link.is_closed() => {
+                    NodeReply::new(self.link.clone(), InboundKind::Cast(Some(key)), call).fail(SystemError::Cancelled);
                 }
                 Event::Call(key, call) => self.call(InboundKind::Call(key), call, arrived, inline),
                 Event::Cast(key, call) => self.call(InboundKind::Cast(Some(key)), call, arrived, inline),
                 Event::Refused { instance, method, error } => {
                     report_dropped(self.link, instance, &method, &error);
                     let actor = ActorId::new(self.inner.id, instance).to_string();
-                    self.inner.dead_letter(&DeadLetter::new(actor, &*method.name, error));
+                    self.inner.dead_letter_from(Some(self.link), &DeadLetter::new(actor, &*method.name, error));
                 }
                 Event::Cancel(key) => self.link.cancel(key),
                 Event::LateReply => self.inner.statistics.late_reply(),
@@ -162,51 +161,27 @@ impl ReaderTurn<'_> {
             return (operation.serve)(self.link, &body, &header, reply);
         }
         match read_header(self.link, arrived, remaining, ancestry.as_deref()) {
-            Ok(header) => self.run(ArrivedCall {
-                instance,
-                header,
-                body,
-                compression,
-                reply,
-                inline,
-                admitted_as: None,
-                has_waited_for_room: false,
-            }),
+            Ok(header) => self.run(ArrivedCall { instance, header, body, compression, reply, inline }),
             Err(error) => reply.fail(error),
         }
     }
 
-    /// Finds the actor and the method of a call, and runs it. The call waits if the peer has to send its version of the
-    /// method first, or if there is no room for its plain arguments or for its reply.
+    /// Finds the actor and the method of a call, and begins it. A call that may have to wait goes the way of intercepted ones.
     #[inline(always)]
     fn run(&mut self, mut call: ArrivedCall) {
         let Some(reader) = &mut self.reader else { return };
-        let prepared = prepare(self.link, &mut reader.serving, &mut self.last, &mut call);
-        if call.compression.is_some()
-            && let (Ok(()), Some(callee)) = (&prepared, &self.last)
-            && let Some(wait) = arguments_room::wait(self.link, &call)
-        {
-            return reader.serving.wait_for_room(call, callee.info, CallWait::Arguments(wait));
-        }
-        if !self.inner.reply_lengths.are_short(call.reply.method().hash)
-            && let (Ok(()), Some(callee)) = (&prepared, &self.last)
-            && let Some(wait) = reply_room::reserve(self.link, callee.types, &mut call)
-        {
-            return reader.serving.wait_for_room(call, callee.info, CallWait::Reply(wait));
-        }
-        let is_intercepted = self.inner.intercepting.is_used();
-        match (prepared, &self.last) {
-            (Ok(()), Some(callee)) if is_intercepted => {
-                execute_intercepted(self.link, &mut self.reader, callee.info, Ok(callee.clone()), call);
+        let link = self.link;
+        let found = admit(link, &mut reader.serving, &mut self.last, &mut call);
+        let may_wait = self.inner.intercepting.is_used() || link.has_waiting_calls(call.instance);
+        match found {
+            Ok(callee) if may_wait || needs_preparation(link, callee, &call) => {
+                execute_intercepted(link, &mut self.reader, callee.info, Ok(callee.clone()), call);
             }
-            (Ok(()), Some(callee)) => execute(self.link, &mut self.reader, callee, call),
-            (Ok(()), None) => reader.serving.waiting = Some(Box::new(call)),
-            (Err(error), _) => match call.admitted_as {
-                Some(method) if is_intercepted => {
-                    execute_intercepted(self.link, &mut self.reader, method, Err(error), call)
-                }
-                _ => call.reply.refuse(&call.header, error),
-            },
+            Ok(callee) => execute(link, &mut self.reader, callee, call),
+            Err(Failure { error, admitted_as: Some(method) }) if may_wait => {
+                execute_intercepted(link, &mut self.reader, method, Err(error), call);
+            }
+            Err(Failure { error, .. }) => call.reply.refuse(&call.header, error),
         }
     }
 }
@@ -237,61 +212,54 @@ fn read_header(
 
 /// Finds the method of a call, asks the hooks, and compares the versions of the method.
 ///
-/// On entry, `callee` holds the target of the previous call, which saves the search if this call has the same one. On
-/// success it holds the target of this call, or `None` if the peer has to send its version of the method first.
+/// `last` holds the target of the previous call, which saves the search if this call has the same one.
 ///
 /// The hooks' refusal comes before any other error, because those describe this node's actors and methods.
-fn prepare(
+fn admit<'a>(
     link: &PeerLink,
     serving: &mut PeerRequests,
-    callee: &mut Option<CalledMethod>,
+    last: &'a mut Option<CalledMethod>,
     call: &mut ArrivedCall,
-) -> Result<(), SystemError> {
+) -> Result<&'a CalledMethod, Failure> {
     let instance = call.instance;
     let method = call.reply.method();
-    let is_admitted = call.admitted_as.is_some();
-    let mut admit = |info| if is_admitted { Ok(()) } else { admit_call(link, info, &mut call.header) };
-    if let Some(last) = callee.as_ref()
-        && last.instance == instance
-        && Arc::ptr_eq(&last.method, method)
-    {
-        return admit(last.info);
+    let refused = |error| Failure { error, admitted_as: None };
+    let other = last.take_if(|last| last.instance != instance || !Arc::ptr_eq(&last.method, method));
+    if let Some(last) = last {
+        admit_call(link, last.info, &mut call.header).map_err(refused)?;
+        return Ok(last);
     }
-    let (target, info, types) = match find(link, serving, callee.take(), instance, method) {
+    let (target, info, types) = match find(link, serving, other, instance, method) {
         Ok(found) => found,
-        Err(error) if is_admitted => return Err(error),
-        Err(error) => return Err(refusal_of_unknown(link, call).unwrap_or(error)),
+        Err(error) => return Err(failure_of_unknown(link, call, error)),
     };
-    admit(info)?;
-    call.admitted_as = Some(info);
+    admit_call(link, info, &mut call.header).map_err(refused)?;
+    let failed = |error| Failure { error, admitted_as: Some(info) };
     if !link.is_trusted()
         && let CallTarget::Actor(actor) = &target
     {
-        link.inner.extensions.iter().try_for_each(|extension| extension.check_guest_call(&link.inner, actor, info))?;
+        for extension in link.inner.extensions.iter() {
+            extension.check_guest_call(&link.inner, actor, info).map_err(failed)?;
+        }
     }
-    let is_other_version = || method.structure != 0 && method.structure != types.structure(&link.context);
-    let is_compared = !(link.inner.intercepting.is_used() && is_other_version());
-    let written = if is_compared { serving.compare(method, info, types)? } else { Some(None) };
-    let method = method.clone();
-    *callee = written.map(|written| CalledMethod { instance, target, method, info, types, written, is_compared });
-    Ok(())
+    let compared = serving.compare(method, info, types).map_err(failed)?;
+    let is_compared = compared.is_some();
+    let written = compared.flatten();
+    Ok(last.insert(CalledMethod { instance, target, method: method.clone(), info, types, written, is_compared }))
 }
 
-/// Asks the hooks about a call whose actor or method was not found. Returns the error for the caller if they refuse it.
+/// Asks the hooks about a call whose actor or method was not found. Their refusal replaces `error`.
 #[cold]
-fn refusal_of_unknown(link: &PeerLink, call: &mut ArrivedCall) -> Option<SystemError> {
+fn failure_of_unknown(link: &PeerLink, call: &mut ArrivedCall, error: SystemError) -> Failure {
     let name = &call.reply.method().name;
     let is_for_node = call.instance == NODE_INSTANCE;
     // A peer of a later release must see that this node lacks the operation, so that it can do without it.
     let is_operation = is_operation(call.instance, name);
     match admit_unknown(link, name, is_for_node, &mut call.header) {
-        Ok(_) if is_operation => None,
-        Ok(method) => {
-            call.admitted_as = Some(method);
-            None
-        }
-        Err(_) if is_operation => Some(unknown_operation(name, link.inner.id)),
-        Err(refusal) => Some(refusal),
+        Ok(_) if is_operation => Failure { error, admitted_as: None },
+        Ok(method) => Failure { error, admitted_as: Some(method) },
+        Err(_) if is_operation => Failure { error: unknown_operation(name, link.inner.id), admitted_as: None },
+        Err(refusal) => Failure { error: refusal, admitted_as: None },
     }
 }
 
@@ -340,22 +308,9 @@ fn execute(link: &Arc<PeerLink>, reader: &mut Option<Box<ReaderState>>, callee: 
     let key = call.reply.key();
     let is_slow = callee.is_slow_to_decode(link, &call);
     // The closure takes the parts, because moving the call as a whole costs 1 % of its instructions.
-    let ArrivedCall { instance, header, body, compression, reply, inline, .. } = call;
+    let ArrivedCall { instance, header, body, compression, reply, inline } = call;
     run_users_code(link, reader, callee.info, key, is_slow, || {
-        begin(
-            link,
-            callee,
-            ArrivedCall {
-                instance,
-                header,
-                body,
-                compression,
-                reply,
-                inline,
-                admitted_as: None,
-                has_waited_for_room: false,
-            },
-        )
+        begin(link, callee, ArrivedCall { instance, header, body, compression, reply, inline })
     });
 }
 

@@ -1,13 +1,8 @@
 //! What a reader remembers to serve its peer: the requests that it has not served yet, and the actors that they call.
 
-use std::{
-    collections::VecDeque,
-    sync::Arc,
-    task::{Context, Poll},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use actor_core::{ActorId, AnyLocal, BoxFuture, Header, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
+use actor_core::{ActorId, AnyLocal, Header, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
 use actor_wire::{Instant, compression::Compression, now};
 use bytes::Bytes;
 
@@ -15,13 +10,12 @@ use super::{
     compression::plain_length,
     encoded::WrittenArguments,
     reply::{InboundKind, NodeReply},
-    reply_room::RoomWait,
-    versions::CallerVersions,
+    versions::known_comparison,
 };
 use crate::{
     Address,
     node::{Inner, Node, PeerLink, actors::table::ActorsByInstance, connect::announced::retain_meaningful},
-    protocol::{Event, InboundCall, RemoteMethod, Session},
+    protocol::{Event, RemoteMethod, Session},
 };
 
 /// Maximum number of actors that a reader remembers. When it is reached, the reader forgets all of them.
@@ -39,35 +33,8 @@ pub(crate) struct PeerRequests {
     actors: ActorsByInstance<Node>,
     /// Methods that were compared with the peer's.
     checked: Vec<ComparedMethod>,
-    versions: CallerVersions,
-    /// The call that waits for the peer's version of its method, or for room in memory. Nothing after it is served before.
-    /// Boxed, because each connection has this field.
-    pub(crate) waiting: Option<Box<ArrivedCall>>,
-    /// Set while that call waits for room.
-    room_wait: Option<CallWait>,
-    /// The index in `events` at which the latest read begins. `learn` has seen the events before it.
-    learned: usize,
-    /// The part of the node's memory that waiting requests take up, in bytes.
-    held_back: u64,
     /// The number of events after which the replies so far are sent.
     pub(crate) half: Option<usize>,
-}
-
-/// The wait of a call for room in the node's memory.
-pub(super) enum CallWait {
-    /// For its compressed arguments in their plain form.
-    Arguments(BoxFuture<'static, ()>),
-    Reply(RoomWait),
-}
-
-impl CallWait {
-    /// Returns the memory that is counted for the call meanwhile, in bytes. Compressed arguments keep their room once they have it.
-    fn held_by(&self, call: &ArrivedCall) -> u64 {
-        match self {
-            Self::Arguments(_) => call.body.len() as u64,
-            Self::Reply(_) => call.arguments_length() as u64,
-        }
-    }
 }
 
 /// A method that the peer has in the same version, or in one that this node can read.
@@ -87,10 +54,6 @@ pub(crate) struct ArrivedCall {
     pub(crate) reply: NodeReply,
     /// `true` if the reader may run the method itself.
     pub(crate) inline: bool,
-    /// The method as which the hooks have admitted the call. They are not asked again after a wait for the peer's version of it.
-    pub(crate) admitted_as: Option<&'static MethodInfo>,
-    /// `true` once the call has waited for room. It then does not wait for room for its arguments again.
-    pub(crate) has_waited_for_room: bool,
 }
 
 impl ArrivedCall {
@@ -112,161 +75,33 @@ impl PeerRequests {
             events: VecDeque::new(),
             actors: ActorsByInstance::default(),
             checked: Vec::new(),
-            versions: CallerVersions::default(),
-            waiting: None,
-            room_wait: None,
-            learned: 0,
-            held_back: 0,
             half: None,
         }
     }
 
     /// Takes the events out of the session, while it is locked.
     pub(crate) fn take_events(&mut self, session: &mut Session) {
-        self.learned = self.events.len();
-        if self.events.is_empty() {
-            session.take_events(&mut self.events);
-        } else {
-            let mut latest = VecDeque::new();
-            session.take_events(&mut latest);
-            self.events.append(&mut latest);
-        }
+        session.take_events(&mut self.events);
         self.half = session.half(self.events.len());
     }
 
-    /// Returns `true` if there is nothing to serve, because only replies have arrived, or because a call waits.
+    /// Returns `true` if there is nothing to serve, as when only replies have arrived.
     pub(crate) fn has_nothing(&self) -> bool {
-        (self.events.is_empty() && self.waiting.is_none()) || self.is_held_up()
+        self.events.is_empty()
     }
 
-    fn is_held_up(&self) -> bool {
-        self.versions.is_waiting() || self.room_wait.is_some()
-    }
-
-    /// Lets a call that the hooks have admitted as one of `method` wait for room.
-    #[cold]
-    pub(super) fn wait_for_room(&mut self, mut call: ArrivedCall, method: &'static MethodInfo, wait: CallWait) {
-        call.admitted_as = Some(method);
-        call.has_waited_for_room = true;
-        call.inline = false;
-        // Short arguments must not keep their read buffer alive, which is not counted.
-        if call.body.len() < LONG_ARGUMENTS {
-            call.body = Bytes::copy_from_slice(&call.body);
-        }
-        let length = wait.held_by(&call);
-        self.link.session.inbound.add(length);
-        self.held_back += length;
-        self.waiting = Some(Box::new(call));
-        self.room_wait = Some(wait);
-    }
-
-    /// Returns `true` if a wait for room has just ended, so that the requests have to be served.
-    #[inline]
-    pub(crate) fn has_got_room(&mut self, cx: &mut Context<'_>) -> bool {
-        self.room_wait.is_some() && self.poll_room(cx)
-    }
-
-    #[cold]
-    fn poll_room(&mut self, cx: &mut Context<'_>) -> bool {
-        let room = match &mut self.room_wait {
-            None => return false,
-            Some(CallWait::Arguments(wait)) => match wait.as_mut().poll(cx) {
-                Poll::Ready(()) => None,
-                Poll::Pending => return false,
-            },
-            Some(CallWait::Reply(wait)) => match wait.as_mut().poll(cx) {
-                Poll::Ready(room) => Some(room),
-                // While memory is plentiful, the wait is only a precaution. That is not worth delaying other requests.
-                _ if self.link.session.outbound.is_plentiful() && self.holds_up_others() => Some(Box::default()),
-                _ => return false,
-            },
-        };
-        if let Some(wait) = self.room_wait.take()
-            && let Some(call) = &mut self.waiting
-        {
-            call.reply.room = room;
-            // Its arguments are counted when they are decoded.
-            let length = wait.held_by(call);
-            self.link.session.inbound.give_back(length);
-            self.held_back -= length;
-            // The call arrives at its actor only now. This wait says nothing about that actor's load.
-            if let Some(deadline) = call.header.deadline {
-                call.header.timeout = deadline.saturating_duration_since(now());
-            }
-        }
-        true
-    }
-
-    /// Returns `true` if anything but further calls of the same method stands behind the waiting call.
-    fn holds_up_others(&self) -> bool {
-        let Some(waiting) = &self.waiting else { return false };
-        self.events.iter().any(|event| match event {
-            Event::Call(_, call) => call.method.hash != waiting.reply.method().hash,
-            Event::Introduced { .. } | Event::Schema { .. } | Event::LateReply => false,
-            _ => true,
-        })
-    }
-
-    /// Learns the addresses of the nodes to which the received data refers. This must happen before the data is used.
-    ///
-    /// Schemas are exchanged here, too, because both nodes may wait for one.
-    pub(crate) fn learn(&mut self) {
-        for event in self.events.range(self.learned..) {
+    /// Learns the addresses of the nodes to which the received data refers, and the peer's schemas. This must happen before the
+    /// data is used.
+    pub(crate) fn learn(&self) {
+        for event in &self.events {
             match event {
                 Event::Introduced { node, addresses } => hear_of(&self.link, *node, addresses),
                 Event::Schema { structure, is_answer: false, schema } => self.link.answer_schema(*structure, schema),
-                Event::Schema { structure, is_answer: true, schema } if self.inner.intercepting.is_used() => {
-                    self.link.schema_has_arrived(*structure, schema);
+                Event::Schema { structure, is_answer: true, schema } => {
+                    self.link.schema_has_arrived(*structure, schema)
                 }
-                Event::Schema { structure, is_answer: true, schema } => self.versions.answered(*structure, schema),
                 _ => {}
             }
-        }
-        if self.is_held_up() {
-            self.hold_back();
-        }
-    }
-
-    /// Counts the latest requests as memory that the peer takes up, because they have to wait. Refuses them if there is
-    /// too little.
-    fn hold_back(&mut self) {
-        for event in self.events.split_off(self.learned) {
-            let (kind, call) = match event {
-                Event::Call(key, call) if !self.has_room_for(&call) => (InboundKind::Call(key), call),
-                Event::Cast(key, call) if !self.has_room_for(&call) => (InboundKind::Cast(Some(key)), call),
-                mut event => {
-                    // Short arguments must not keep their read buffer alive, which is not counted.
-                    if let Event::Call(_, call) | Event::Cast(_, call) = &mut event
-                        && call.body.len() < LONG_ARGUMENTS
-                    {
-                        call.body = Bytes::copy_from_slice(&call.body);
-                    }
-                    self.events.push_back(event);
-                    continue;
-                }
-            };
-            let what = "the node is out of memory for calls that wait behind another one \
-                 (see `Limits::inbound_bytes_per_node_max`)"
-                .into();
-            NodeReply::new(self.link.clone(), kind, call).fail(SystemError::Overloaded { what });
-        }
-    }
-
-    /// Reserves memory for a call that has to wait. Returns `false` if there is too little.
-    fn has_room_for(&mut self, call: &InboundCall) -> bool {
-        let chain_length = call.ancestry.as_ref().map_or(0, |ancestry| ancestry.chain.len());
-        let length = (call.body.len() + chain_length) as u64;
-        let has_room = self.link.session.inbound.take(length);
-        if has_room {
-            self.held_back += length;
-        }
-        has_room
-    }
-
-    /// Frees the memory that was counted for waiting requests, unless they still wait.
-    pub(crate) fn end_turn(&mut self) {
-        if self.waiting.is_none() && self.held_back > 0 {
-            self.link.session.inbound.give_back(std::mem::take(&mut self.held_back));
         }
     }
 
@@ -327,7 +162,7 @@ impl PeerRequests {
         info: &'static MethodInfo,
         types: MethodTypes,
     ) -> Result<Option<Option<WrittenArguments>>, SystemError> {
-        let Some(written) = self.versions.compare(&self.link, method, info, types).transpose()? else {
+        let Some(written) = known_comparison(&self.link, method, info, types).transpose()? else {
             return Ok(None);
         };
         if self.checked.len() >= CHECKED_MAX {
@@ -335,6 +170,17 @@ impl PeerRequests {
         }
         self.checked.push(ComparedMethod { method: method.clone(), types, written: written.clone() });
         Ok(Some(written))
+    }
+}
+
+/// Reports the messages that have arrived, and were not served because the link has ended.
+impl Drop for PeerRequests {
+    fn drop(&mut self) {
+        for event in self.events.drain(..) {
+            if let Event::Cast(key, call) = event {
+                NodeReply::new(self.link.clone(), InboundKind::Cast(Some(key)), call).fail(SystemError::Cancelled);
+            }
+        }
     }
 }
 

@@ -1,92 +1,97 @@
 //! Methods that this node and a peer have in different versions (`docs/protocol.md`, section 4).
 
-use std::{borrow::Cow, collections::HashMap};
+use std::{
+    borrow::Cow,
+    collections::HashMap,
+    pin::pin,
+    sync::{Arc, Mutex},
+};
 
 use actor_core::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, Mismatch, Results, SystemError};
-use actor_wire::now;
+use actor_wire::{lock, now};
 use bytes::Bytes;
+use tokio::sync::Notify;
 
 use super::encoded::WrittenArguments;
 use crate::{
-    node::PeerLink,
+    node::{PeerLink, runtimes::before},
     protocol::{RemoteMethod, ReplyBody, SCHEMA_LENGTH_MAX},
+    waiting::wait_for,
 };
 
 /// Total length of the schemas that a callee keeps for one peer, in bytes. In memory, they take some ten times as much.
 const SCHEMAS_LENGTH_MAX: usize = 1024 * 1024;
 
+/// How the caller writes the arguments of a method: `Ok(None)` if it writes them as this node does.
+type Comparison = Result<Option<WrittenArguments>, SystemError>;
+
 /// What a callee knows of its caller's versions.
 #[derive(Default)]
-pub(crate) struct CallerVersions {
-    /// The result of each comparison, by the structures of the caller and of this node.
-    compared: HashMap<(u64, u64), Result<Option<WrittenArguments>, SystemError>>,
-    /// Total length of the schemas that were compared.
-    length: usize,
-    /// The structure whose schema the callee has asked for, and the schema when it is there.
-    asked: Option<(u64, Option<Bytes>)>,
+struct CallerVersions {
+    schemas: Mutex<Schemas>,
+    answered: Notify,
 }
 
-impl CallerVersions {
-    /// Compares the caller's version of a method with this node's.
-    ///
-    /// Returns `None` if the caller has to send its schema first, and asks for it. Otherwise returns how the caller
-    /// writes the arguments: `Ok(None)` if it writes them as this node does.
-    pub(crate) fn compare(
-        &mut self,
-        link: &PeerLink,
-        method: &RemoteMethod,
-        info: &'static MethodInfo,
-        types: MethodTypes,
-    ) -> Option<Result<Option<WrittenArguments>, SystemError>> {
-        // The caller has sent no hash of the types' structure, so only the signatures can be compared.
-        if method.structure == 0 {
-            let is_same = *info.signature() == *method.signature;
-            return Some(if is_same { Ok(None) } else { Err(signature_mismatch(method, info)) });
+#[derive(Default)]
+struct Schemas {
+    /// The result of each comparison, by the structures of the caller and of this node.
+    compared: HashMap<(u64, u64), Comparison>,
+    /// Total length of the schemas that were compared.
+    length: usize,
+    /// The method whose schema the callee waits for. The protocol allows one at a time.
+    asked: Option<(Arc<RemoteMethod>, &'static MethodInfo, MethodTypes)>,
+}
+
+/// Compares the caller's version of a method with this node's. Returns `None` if that needs the caller's schema.
+pub(super) fn known_comparison(
+    link: &PeerLink,
+    method: &RemoteMethod,
+    info: &'static MethodInfo,
+    types: MethodTypes,
+) -> Option<Comparison> {
+    // The caller has sent no hash of the types' structure, so only the signatures can be compared.
+    if method.structure == 0 {
+        let is_same = *info.signature() == *method.signature;
+        return Some(if is_same { Ok(None) } else { Err(signature_mismatch(method, info)) });
+    }
+    let structure = types.structure(&link.context);
+    if structure == method.structure {
+        return Some(Ok(None));
+    }
+    lock(&link.state::<CallerVersions>().schemas).compared.get(&(method.structure, structure)).cloned()
+}
+
+/// Compares the versions of a method by their schemas. That sends this node's schema to the caller.
+///
+/// # Errors
+/// If the two versions do not fit, or if the connection ends first.
+pub(crate) async fn compare(
+    link: &PeerLink,
+    method: &Arc<RemoteMethod>,
+    info: &'static MethodInfo,
+    types: MethodTypes,
+) -> Comparison {
+    let versions = link.state::<CallerVersions>();
+    let structures = (method.structure, types.structure(&link.context));
+    let compared = wait_for(&versions.answered, || {
+        let mut schemas = lock(&versions.schemas);
+        if let Some(comparison) = schemas.compared.get(&structures) {
+            return Some(comparison.clone());
         }
-        let structure = types.structure(&link.context);
-        if structure == method.structure {
-            return Some(Ok(None));
-        }
-        let versions = (method.structure, structure);
-        if let Some(written) = self.compared.get(&versions) {
-            return Some(written.clone());
-        }
-        let ours = types.schema(&link.context);
-        let Some((_, Some(schema))) = self.asked.take().filter(|(asked, _)| *asked == method.structure) else {
-            let schema = ours.to_bytes();
-            if schema.len() > SCHEMA_LENGTH_MAX || self.length > SCHEMAS_LENGTH_MAX {
-                return Some(Err(bad_arguments(method, "the types are too large to compare")));
-            }
-            self.asked = Some((method.structure, None));
-            let is_answer = false;
-            link.with(|session| session.schema(now(), method.structure, is_answer, &schema));
+        if schemas.asked.is_some() {
             return None;
-        };
-        self.length += schema.len();
-        let written: Result<Option<WrittenArguments>, SystemError> = match MethodSchema::from_bytes(schema) {
-            Ok(theirs) => match ours.accept(&theirs) {
-                Ok(written) => Ok(Some(written.into())),
-                Err(mismatch) => Err(refusal(method, info, &mismatch)),
-            },
-            Err(error) => Err(bad_arguments(method, &format!("the peer's types are not known: {error}"))),
-        };
-        self.compared.insert(versions, written.clone());
-        Some(written)
-    }
-
-    /// Takes the schema that was asked for.
-    pub(crate) fn answered(&mut self, structure: u64, schema: &Bytes) {
-        if let Some((asked, answer)) = &mut self.asked
-            && *asked == structure
-        {
-            *answer = Some(schema.clone());
         }
-    }
-
-    /// Returns `true` while the schema has not arrived.
-    pub(crate) fn is_waiting(&self) -> bool {
-        matches!(self.asked, Some((_, None)))
-    }
+        let schema = types.schema(&link.context).to_bytes();
+        if schema.len() > SCHEMA_LENGTH_MAX || schemas.length > SCHEMAS_LENGTH_MAX {
+            return Some(Err(bad_arguments(method, "the types are too large to compare")));
+        }
+        schemas.asked = Some((method.clone(), info, types));
+        drop(schemas);
+        let is_answer = false;
+        link.with(|session| session.schema(now(), method.structure, is_answer, &schema));
+        None
+    });
+    before(pin!(link.closed()), compared).await.unwrap_or(Err(SystemError::Cancelled))
 }
 
 /// Returns the error for versions that do not fit. It shows the two signatures only if they explain the mismatch.
@@ -112,6 +117,26 @@ fn bad_arguments(method: &RemoteMethod, why: &str) -> SystemError {
 }
 
 impl PeerLink {
+    /// Compares the schema that this node has asked for with its own, and wakes the calls that wait for that.
+    pub(crate) fn schema_has_arrived(&self, structure: u64, schema: &Bytes) {
+        let versions = self.state::<CallerVersions>();
+        let mut schemas = lock(&versions.schemas);
+        let Some((method, info, types)) = schemas.asked.take_if(|(method, ..)| method.structure == structure) else {
+            return;
+        };
+        let comparison = match MethodSchema::from_bytes(schema.clone()) {
+            Ok(theirs) => match types.schema(&self.context).accept(&theirs) {
+                Ok(written) => Ok(Some(written.into())),
+                Err(mismatch) => Err(refusal(&method, info, &mismatch)),
+            },
+            Err(error) => Err(bad_arguments(&method, &format!("the peer's types are not known: {error}"))),
+        };
+        schemas.length += schema.len();
+        schemas.compared.insert((structure, types.structure(&self.context)), comparison);
+        drop(schemas);
+        versions.answered.notify_waiters();
+    }
+
     /// Answers a callee that has another version of a method, and learns how to read its results.
     pub(crate) fn answer_schema(&self, structure: u64, schema: &Bytes) {
         let ours = MethodTypes::with_structure(structure).map(|types| types.schema(&self.context));

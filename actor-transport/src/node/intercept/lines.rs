@@ -69,16 +69,22 @@ impl Lines {
     /// Returns the number of calls in a line, and the length of their arguments.
     #[inline]
     pub(super) fn length(&self, key: &LineKey) -> (usize, u64) {
-        if !self.has_any.load(Ordering::Acquire) {
+        if self.are_empty() {
             return (0, 0);
         }
         lock(&self.table).lines.get(key).map_or((0, 0), |line| (line.places.len(), line.bytes))
     }
 
+    /// Returns `true` if no line has a call.
+    #[inline]
+    pub(super) fn are_empty(&self) -> bool {
+        !self.has_any.load(Ordering::Acquire)
+    }
+
     /// Returns the places that are taken now, or `None` if this line has none.
     #[inline]
     pub(super) fn earlier(&self, key: &LineKey) -> Option<Earlier> {
-        if !self.has_any.load(Ordering::Acquire) {
+        if self.are_empty() {
             return None;
         }
         let table = lock(&self.table);
@@ -107,7 +113,7 @@ impl Lines {
         self: &Arc<Self>,
         actors: RangeInclusive<ActorId>,
     ) -> Option<impl Future<Output = ()> + use<>> {
-        if !self.has_any.load(Ordering::Acquire) {
+        if self.are_empty() {
             return None;
         }
         let mut first = LineKey { actor: *actors.start(), callers: 0, gate: 0 };
@@ -146,6 +152,14 @@ impl Line {
 impl Place {
     pub(super) fn gate(&self) -> usize {
         self.key.gate
+    }
+
+    /// Returns a future that waits until all earlier places of the line are left.
+    pub(super) fn until_first(&self) -> impl Future<Output = ()> + use<> {
+        let lines = self.lines.clone();
+        let key = self.key;
+        let earlier = Earlier(self.number);
+        poll_fn(move |cx| if lines.are_left(&key, earlier, cx.waker()) { Poll::Ready(()) } else { Poll::Pending })
     }
 }
 

@@ -5,7 +5,7 @@
 //! | `passage.rs` | adds a call's turn and its time limit to its interceptors |
 //! | `lines.rs` | keeps the calls to one actor in order, while their interceptors run side by side |
 //! | `served.rs` | the calls and messages of peers |
-//! | `versions.rs` | asks a peer for its version of a method, once its call is let in |
+//! | `preparation.rs` | what such a call may wait for once it is let in, also on a node without interceptors |
 //! | `entry.rs` | the other ways into a node: its gateways, and subscriptions to live values |
 //! | `names.rs` | the names by which interceptors know an actor |
 //! | `outgoing.rs` | the calls of a reference with interceptors |
@@ -15,8 +15,8 @@ mod lines;
 pub(crate) mod names;
 pub(crate) mod outgoing;
 mod passage;
+pub(crate) mod preparation;
 pub(crate) mod served;
-mod versions;
 
 use std::sync::{
     Arc,

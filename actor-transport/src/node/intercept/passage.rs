@@ -4,6 +4,7 @@ use std::{
     future::{pending, poll_fn},
     sync::{Arc, atomic::Ordering},
     task::{Context, Poll, ready},
+    time::Duration,
 };
 
 use actor_core::{
@@ -11,11 +12,18 @@ use actor_core::{
     __spans::interceptors_span,
     BoxFuture, Header, Outcome, SystemError,
 };
-use actor_wire::now;
+use actor_wire::{later, now};
 use tracing::Span;
 
 use super::lines::{Earlier, LAST_GATE, LineKey, Lines, Place};
 use crate::node::Inner;
+
+/// How long a message without a deadline may wait as the first in its line. Otherwise an interceptor that hangs would block the
+/// sender forever.
+const MESSAGE_WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// Is polled when a call has been let in, and has its turn. The call begins when it is ready.
+pub(super) type Preparation<'a> = &'a mut dyn FnMut(&mut Context<'_>) -> Poll<()>;
 
 /// A call in its interceptors.
 pub(super) struct Passage {
@@ -66,7 +74,8 @@ impl Passage {
             let earlier = if order.waits { lines_of(inner, is_served).earlier(&order.key) } else { None };
             Turn { order, earlier, gate: 1, places: Vec::new() }
         });
-        let span = if is_served { interceptors_span(&inner.settings, &header) } else { None };
+        let span =
+            if is_served && inner.intercepting.is_used() { interceptors_span(&inner.settings, &header) } else { None };
         Self {
             inner: inner.clone(),
             is_served,
@@ -81,11 +90,17 @@ impl Passage {
     }
 
     /// Runs the interceptors until there is something to do. Call `leave_line` once the call has begun, or was refused.
+    #[inline]
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Step> {
+        self.poll_with(cx, None)
+    }
+
+    /// Polls like [`poll`](Self::poll). The call keeps its place and its time limit while it waits for its `preparation`.
+    pub(super) fn poll_with(&mut self, cx: &mut Context<'_>, mut preparation: Option<Preparation<'_>>) -> Poll<Step> {
         loop {
             let has_turn = self.turn.as_ref().is_none_or(|turn| turn.earlier.is_none()) || self.advance_turn(cx);
             let entered = self.span.as_deref().map(Span::enter);
-            let polled = self.interception.poll(cx, has_turn);
+            let polled = self.interception.poll(cx, has_turn && preparation.is_none());
             drop(entered);
             match polled {
                 Ok(step) => {
@@ -97,7 +112,13 @@ impl Passage {
                     self.limit = None;
                     return Poll::Pending;
                 }
-                Err(Waiting::ForInterceptors { entered }) => self.take_places(entered),
+                Err(Waiting::ForTurn { .. })
+                    if has_turn && preparation.as_mut().is_some_and(|poll| poll(cx).is_ready()) =>
+                {
+                    preparation = None;
+                    continue;
+                }
+                Err(Waiting::ForInterceptors { entered } | Waiting::ForTurn { entered }) => self.take_places(entered),
             }
             let limit = self.limit.take().unwrap_or_else(|| self.new_limit());
             let error = ready!(self.limit.insert(limit).as_mut().poll(cx));
@@ -167,7 +188,7 @@ impl Passage {
     }
 
     /// Keeps a place at each gate behind the interceptor that the call has entered, unless it has left its lines.
-    pub(super) fn take_places(&mut self, entered: usize) {
+    fn take_places(&mut self, entered: usize) {
         let Some(Turn { order, places, .. }) = &mut self.turn else { return };
         if places.is_empty() {
             let lines = lines_of(&self.inner, self.is_served);
@@ -181,11 +202,14 @@ impl Passage {
 
     /// Returns a future that waits until the interceptors' time is over, or the node is closed. It returns the call's error.
     fn new_limit(&self) -> BoxFuture<'static, SystemError> {
+        if self.is_one_way && !self.is_answered && self.header().deadline.is_none() {
+            return self.limit_of_message();
+        }
         // A message cannot be cancelled, so it has no overtime, whatever its sender claims.
         let mut times = if self.is_one_way { self.header().times() } else { self.header().times_to_begin() };
         let by_default = Header::new(self.inner.settings.call_timeout);
         // No caller waits for what a server's interceptors do after the reply. A short timeout must not cut their log short.
-        if (self.is_answered && times.deadline < by_default.deadline) || (self.is_one_way && times.deadline.is_none()) {
+        if self.is_answered && times.deadline < by_default.deadline {
             times = by_default;
         }
         let late = times.deadline_passed(Outcome::NotExecuted);
@@ -197,6 +221,25 @@ impl Passage {
                 None => Box::pin(pending()),
             };
             match inner.unless_closed(sleep).await {
+                Some(()) => inner.unless_runtime_has_ended(late),
+                None => SystemError::ShuttingDown,
+            }
+        })
+    }
+
+    /// Returns the limit of a message without a deadline. It waits behind the earlier ones for as long as they take.
+    fn limit_of_message(&self) -> BoxFuture<'static, SystemError> {
+        let first = self.turn.as_ref().and_then(|turn| turn.places.last()).map(Place::until_first);
+        let inner = self.inner.clone();
+        Box::pin(async move {
+            let waited = async {
+                if let Some(first) = first {
+                    first.await;
+                }
+                inner.runtimes.sleep_until(later(now(), MESSAGE_WAIT_MAX)).await;
+            };
+            let late = SystemError::Deadline { after: MESSAGE_WAIT_MAX, outcome: Outcome::NotExecuted };
+            match inner.unless_closed(waited).await {
                 Some(()) => inner.unless_runtime_has_ended(late),
                 None => SystemError::ShuttingDown,
             }

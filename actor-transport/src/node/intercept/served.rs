@@ -1,4 +1,5 @@
-//! Takes the calls and messages of peers through the node's interceptors.
+//! Takes the calls and messages of peers through the node's interceptors. This is the only place where a call waits before its
+//! mailbox, so a node without interceptors also uses it, for calls that need a preparation or stand behind such a one.
 //!
 //! The reader polls the interceptors once. If they do not wait, the call begins as it would without them. Otherwise a task
 //! goes on with them, and the reader with the next call. A waiting call keeps its slot and its credit in the session.
@@ -15,14 +16,14 @@ use actor_core::{
     __intercept::{Attempt, Step},
     ActorId, BoxFuture, CancelToken, Header, MethodInfo, Outcome, SystemError,
 };
-use actor_wire::{LocalOption, OnDrop};
+use actor_wire::{Instant, LocalOption, OnDrop, now};
 use bytes::Bytes;
 
 use super::{
     entry::header_and_user,
     lines::{LAST_GATE, LineKey},
     passage::{Order, Passage},
-    versions::compare,
+    preparation::{is_paced, needs_preparation, prepare},
 };
 use crate::node::{
     PeerLink,
@@ -41,8 +42,6 @@ struct ServedCall {
     link: Arc<PeerLink>,
     /// `None` once the call has begun, or was refused.
     waiting: Option<WaitingCall>,
-    /// Set while a call that was let in waits for the peer's version of its method.
-    comparing: Option<(Attempt, BoxFuture<'static, Result<CalledMethod, SystemError>>)>,
     /// Set while the actor counts the call among those that approach it.
     approach: Option<Box<LocalOption>>,
     /// Cancels the method, once that has begun.
@@ -53,6 +52,10 @@ struct WaitingCall {
     call: ArrivedCall,
     /// The error is not shown before the interceptors have let the call in, because it describes this node's actors.
     callee: Result<CalledMethod, SystemError>,
+    /// Set once the call has begun its preparation.
+    preparation: Option<BoxFuture<'static, Result<CalledMethod, SystemError>>>,
+    /// `true` if the call waits for something else than interceptors. That says nothing about the load of its actor.
+    is_delayed: bool,
     /// `true` if the call has waited, and goes to the number of a name.
     is_for_name: bool,
     /// Counts the arguments as memory of the peer.
@@ -73,9 +76,12 @@ pub(crate) fn intercept(
         _ => None,
     };
     let is_one_way = call.reply.key().is_none();
+    let is_paced = callee.as_ref().is_ok_and(|callee| is_paced(link, callee, &call));
+    let is_delayed = is_paced || !inner.intercepting.is_used();
     let mut approach = None;
     if let Some(actor) = actor
         && !is_one_way
+        && !is_delayed
         && actor.is_overloaded()
     {
         match actor.check_entrance(method, &call.header) {
@@ -88,14 +94,14 @@ pub(crate) fn intercept(
     }
     // The call's number may be that of one name, or of an entity. Only the actor's own id leads to all its names, and to its key.
     let target = actor.map_or(ActorId::new(inner.id, call.instance), |actor| *actor.actor_id());
-    let waits = !method.is_urgent() && actor.is_none_or(|actor| actor.keeps_order());
+    let waits = is_paced || (!method.is_urgent() && actor.is_none_or(|actor| actor.keeps_order()));
     let order = Order { key: link.line_of(call.instance), waits, bytes: 0 };
     let types = callee.as_ref().ok().map(|callee| callee.types);
     let described = inner.served_call(target, method, types, call.arguments_length());
     let mut passage = Passage::new(inner, described, mem::take(&mut call.header), Some(order));
     passage.is_one_way = is_one_way;
-    let waiting = Some(WaitingCall { call, callee, is_for_name: false, memory: None });
-    let mut served = ServedCall { passage, link: link.clone(), waiting, comparing: None, approach, running: None };
+    let waiting = Some(WaitingCall { call, callee, preparation: None, is_delayed, is_for_name: false, memory: None });
+    let mut served = ServedCall { passage, link: link.clone(), waiting, approach, running: None };
     if served.poll(&mut Context::from_waker(Waker::noop())).is_ready() {
         return served.running;
     }
@@ -106,16 +112,8 @@ impl ServedCall {
     /// Runs the interceptors to their end. Begins or refuses the call when they say so.
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         loop {
-            if self.comparing.is_some() {
-                self.poll_comparison(cx);
-            }
-            match ready!(self.passage.poll(cx)) {
-                Step::Begin(attempt) => match self.waiting.as_ref().map(|waiting| &waiting.callee) {
-                    Some(Ok(callee)) if !callee.is_compared => {
-                        self.comparing = Some((attempt, Box::pin(compare(self.link.clone(), callee.clone()))));
-                    }
-                    _ => self.begin(attempt),
-                },
+            match ready!(self.poll_step(cx)) {
+                Step::Begin(attempt) => self.begin(attempt),
                 Step::Refused(error) => {
                     self.approach = None;
                     if let Some(waiting) = self.waiting.take() {
@@ -129,18 +127,22 @@ impl ServedCall {
         }
     }
 
-    /// Begins a call that waits for the peer's version of its method, if that has arrived.
-    #[cold]
-    fn poll_comparison(&mut self, cx: &mut Context<'_>) {
-        let Some((_, comparing)) = &mut self.comparing else { return };
-        let Poll::Ready(compared) = comparing.as_mut().poll(cx) else { return self.passage.take_places(LAST_GATE) };
-        // The call may have been refused meanwhile.
-        if let Some(WaitingCall { callee: callee @ Ok(_), .. }) = &mut self.waiting {
-            *callee = compared;
-        }
-        if let Some((attempt, _)) = self.comparing.take() {
-            self.begin(attempt);
-        }
+    #[inline(always)]
+    fn poll_step(&mut self, cx: &mut Context<'_>) -> Poll<Step> {
+        let Self { passage, link, waiting, approach, .. } = self;
+        let Some(waiting) = waiting.as_mut().filter(|waiting| waiting.needs_preparation(link)) else {
+            return passage.poll(cx);
+        };
+        let deadline = passage.header().end();
+        let mut prepare = |cx: &mut Context<'_>| {
+            let polled = waiting.poll_preparation(link, deadline, cx);
+            if polled.is_pending() {
+                waiting.is_delayed = true;
+                *approach = None;
+            }
+            polled
+        };
+        passage.poll_with(cx, Some(&mut prepare))
     }
 
     #[inline]
@@ -149,14 +151,6 @@ impl ServedCall {
             self.running = waiting.begin(&self.link, attempt, self.approach.take());
         }
         self.passage.leave_line();
-    }
-
-    /// Fails a call that has not begun.
-    fn refuse(&mut self, error: SystemError) {
-        match &mut self.waiting {
-            Some(waiting) if self.comparing.is_some() => waiting.callee = Err(error),
-            _ => self.passage.interrupt(error),
-        }
     }
 
     /// Leaves the rest to a task. Returns the token that cancels the call.
@@ -179,7 +173,7 @@ impl ServedCall {
         self.passage.remember_names();
         self.approach = waiting.approach_after_wait(self.passage.header());
         if let Err(error) = waiting.prepare_wait(&self.link) {
-            self.refuse(error);
+            self.passage.interrupt(error);
         }
         let given_up = CancelToken::new();
         let token = given_up.clone();
@@ -197,7 +191,7 @@ impl ServedCall {
             return;
         }
         if self.waiting.is_some() {
-            self.refuse(self.passage.header().given_up(Outcome::NotExecuted));
+            self.passage.interrupt(self.passage.header().given_up(Outcome::NotExecuted));
         } else if let Some(running) = &self.running {
             running.cancel();
         }
@@ -212,10 +206,27 @@ impl ServedCall {
 }
 
 impl WaitingCall {
+    #[inline(always)]
+    fn needs_preparation(&self, link: &PeerLink) -> bool {
+        self.preparation.is_some()
+            || self.callee.as_ref().is_ok_and(|callee| needs_preparation(link, callee, &self.call))
+    }
+
+    /// Waits until the call can begin, or has to fail with the error in `callee`.
+    fn poll_preparation(&mut self, link: &Arc<PeerLink>, deadline: Instant, cx: &mut Context<'_>) -> Poll<()> {
+        let Ok(callee) = &self.callee else { return Poll::Ready(()) };
+        let preparation = self.preparation.get_or_insert_with(|| prepare(link, callee, &self.call, deadline));
+        self.callee = ready!(preparation.as_mut().poll(cx));
+        self.preparation = None;
+        Poll::Ready(())
+    }
+
     /// Has the actor count a call that waits in an interceptor, until its method begins.
     fn approach_after_wait(&self, header: &Header) -> Option<Box<LocalOption>> {
         match &self.callee {
-            Ok(CalledMethod { target: CallTarget::Actor(actor), info, .. }) if self.call.reply.key().is_some() => {
+            Ok(CalledMethod { target: CallTarget::Actor(actor), info, .. })
+                if self.call.reply.key().is_some() && !self.is_delayed =>
+            {
                 actor.approach_after_wait(info, header).map(Box::new)
             }
             _ => None,
@@ -235,11 +246,10 @@ impl WaitingCall {
         if call.body.len() < LONG_ARGUMENTS {
             call.body = Bytes::copy_from_slice(&call.body);
         }
-        // Compressed arguments keep the room for their plain form.
-        let length = call.arguments_length() as u64;
+        let length = call.body.len() as u64;
         let share = link.session.inbound.clone();
         if !share.take(length) {
-            let what = "the node is out of memory for calls that wait in interceptors \
+            let what = "the node is out of memory for calls that have to wait \
                  (see `Limits::inbound_bytes_per_node_max`)";
             return Err(SystemError::Overloaded { what: what.into() });
         }
@@ -249,7 +259,7 @@ impl WaitingCall {
 
     /// Passes the call to its actor. Returns the token that cancels it, unless it has ended.
     fn begin(self, link: &Arc<PeerLink>, attempt: Attempt, approach: Option<Box<LocalOption>>) -> Option<CancelToken> {
-        let Self { mut call, callee, is_for_name, memory } = self;
+        let Self { mut call, callee, is_delayed, is_for_name, memory, .. } = self;
         // The decoded arguments are counted anew.
         drop(memory);
         let header = header_and_user(&attempt).and_then(|(header, user)| tie_to_user(link, header, user));
@@ -260,6 +270,10 @@ impl WaitingCall {
         match header.and_then(|header| Ok((header, callee?))) {
             Ok((header, callee)) => {
                 call.header = header;
+                // The call arrives at its actor only now.
+                if is_delayed && let Some(deadline) = call.header.deadline {
+                    call.header.timeout = deadline.saturating_duration_since(now());
+                }
                 if let Some(approach) = approach {
                     call.header.with_rare(|rare| rare.approach = Some(*approach));
                 }
@@ -285,6 +299,13 @@ fn tie_to_user(link: &PeerLink, mut header: Header, user: Option<String>) -> Res
 }
 
 impl PeerLink {
+    /// Returns `true` if calls or messages of the peer wait on their way to this actor.
+    #[inline(always)]
+    pub(crate) fn has_waiting_calls(&self, instance: u64) -> bool {
+        let lines = &self.inner.intercepting.arriving;
+        !lines.are_empty() && lines.earlier(&self.line_of(instance)).is_some()
+    }
+
     /// Calls `serve` when the peer's earlier calls to this actor have left the interceptors. Later calls wait for it.
     pub(crate) fn in_turn(self: &Arc<Self>, instance: u64, serve: impl FnOnce(&Arc<Self>) + Send + 'static) {
         let lines = &self.inner.intercepting.arriving;

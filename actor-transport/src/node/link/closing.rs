@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 use super::shared_session::{Outbox, SentBy};
 use crate::{
     node::{Inner, PeerLink, connect::entrance::ConnectionSlot},
-    protocol::{CloseReason, Goodbye},
+    protocol::{CloseReason, Fault, Goodbye},
     waiting::wait_for,
 };
 
@@ -63,11 +63,15 @@ impl PeerLink {
 
     /// Tells the peer that the program has ended the session, and ends the link.
     pub(crate) fn hang_up(self: &Arc<Self>) {
-        let goodbye = Goodbye::Protocol("its program has ended the session".into());
         // To report the loss once more would disturb the peer's next session.
         if self.is_closed() {
             return self.inner.peers.lost(self);
         }
+        self.end_with(Goodbye::Protocol("its program has ended the session".into()));
+    }
+
+    /// Sends a goodbye, and ends the link.
+    pub(super) fn end_with(self: &Arc<Self>, goodbye: Goodbye) {
         self.say_goodbye(goodbye.clone());
         self.end(&CloseReason::OwnGoodbye(goodbye));
     }
@@ -106,17 +110,21 @@ impl PeerLink {
     /// Closes the session with `close`, and then ends all that depends on the link: casts become dead letters, running
     /// calls are cancelled, and watchers, loans and extensions learn of the loss.
     fn close_with(&self, why: &CloseReason, close: &dyn Fn(&mut Session)) {
-        let lost_casts = self.with(|session| {
+        let (lost_casts, unconfirmed) = self.with(|session| {
+            let unconfirmed = if why.fault() == Fault::Nobody { 0 } else { session.unconfirmed_casts() };
             let lost_casts = session.lost_casts(why, self.peer);
             close(session);
             lock(&self.token).take();
             self.peer_has_ended.fetch_or(why.has_peer_ended(), Ordering::Relaxed);
             self.closed.store(true, Ordering::Release);
-            lost_casts
+            (lost_casts, unconfirmed)
         });
         self.inner.connector.closing.add(self);
         for letter in &lost_casts {
             self.inner.dead_letter(letter);
+        }
+        if unconfirmed > 0 {
+            self.inner.failure_log.note_unconfirmed(self.peer, unconfirmed, why);
         }
         let running = std::mem::take(&mut *lock(&self.running));
         for token in running.into_tokens() {
@@ -147,6 +155,7 @@ impl PeerLink {
         self.connection_end.is_reached.store(true, Ordering::Release);
         drop(receiver);
         drop(outbox);
+        self.session.discard_unsent();
         self.inner.connector.closing.remove(self);
         *lock(&self.connection_end.slot) = None;
         self.connection_end.reached.notify_waiters();
@@ -196,7 +205,7 @@ impl ClosingLinks {
         lock(&self.0).remove(&link.this.as_ptr().addr());
     }
 
-    fn all(&self) -> Vec<Arc<PeerLink>> {
+    pub(super) fn all(&self) -> Vec<Arc<PeerLink>> {
         lock(&self.0).values().filter_map(Weak::upgrade).collect()
     }
 }

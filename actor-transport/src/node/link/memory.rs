@@ -7,10 +7,8 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use tokio::sync::Notify;
-
 use self::line::Line;
-pub(crate) use self::line::{Parked, Reservation, STANDSTILL, patience};
+pub(crate) use self::line::{Parked, Reservation, patience};
 
 /// Bytes that a connection may always hold. Smaller amounts are not worth a comparison with other connections.
 const SMALL: u64 = 16 * 1024;
@@ -21,8 +19,7 @@ const SMALL: u64 = 16 * 1024;
 /// refused: each may hold an eighth of the limit, divided by the number of connections that hold more than 16 KiB. A
 /// connection is never refused its first 16 KiB.
 ///
-/// A connection is *modest* if it waits for room for its large messages, or has only one. Such connections may fill all but that
-/// eighth.
+/// A connection is *modest* if it waits for room for its large messages. Such connections may fill all but that eighth.
 #[derive(Debug)]
 pub(crate) struct Memory {
     limit: u64,
@@ -41,8 +38,15 @@ pub(crate) struct MemoryShare {
     reported: AtomicU64,
     /// How much the connection may hold as a modest one.
     allowance: AtomicU64,
-    /// Notified when the session reports less.
-    freed: Notify,
+}
+
+/// What a report of a session has shown.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Reported {
+    /// The session has freed memory, or has just begun to hold more than a little.
+    Moved,
+    /// It holds about as much as before, or more.
+    Kept,
 }
 
 impl Memory {
@@ -56,8 +60,13 @@ impl Memory {
             held: AtomicU64::new(0),
             reported: AtomicU64::new(0),
             allowance: AtomicU64::new(0),
-            freed: Notify::new(),
         })
+    }
+
+    /// Returns `true` if all connections together exceed the limit.
+    #[inline]
+    pub(crate) fn is_used_up(&self) -> bool {
+        self.used.load(Ordering::Relaxed) > self.limit
     }
 
     /// Returns how much of `used` does not belong to messages that wait for room.
@@ -102,20 +111,17 @@ impl MemoryShare {
         held <= SMALL || self.allows(held, self.memory.used.load(Ordering::Relaxed).saturating_add(bytes))
     }
 
-    /// Returns `true` if a modest connection may hold this many more bytes.
-    pub(crate) fn has_room_for_modest(&self, bytes: u64) -> bool {
-        self.memory.used.load(Ordering::Relaxed).saturating_add(bytes) <= self.memory.modest_limit()
-    }
-
     /// Treats the connection as a modest one while it holds at most `bytes`.
     pub(crate) fn set_allowance(&self, bytes: u64) {
         self.allowance.store(bytes, Ordering::Relaxed);
     }
 
+    #[inline]
     pub(crate) fn held(&self) -> u64 {
         self.held.load(Ordering::Relaxed)
     }
 
+    #[inline]
     pub(crate) fn holds_little(&self) -> bool {
         self.held() <= SMALL
     }
@@ -134,17 +140,20 @@ impl MemoryShare {
     /// Records how many bytes the session holds now, even if the connection may not hold that many. Only one task at a
     /// time may report, which the session's lock ensures.
     #[inline]
-    pub(crate) fn report(&self, bytes: u64) {
+    pub(crate) fn report(&self, bytes: u64) -> Reported {
         let reported = self.reported.load(Ordering::Relaxed);
         // Small changes are not worth a write to memory that all connections share.
         if bytes.abs_diff(reported) >= SMALL || (bytes == 0 && reported > 0) {
             self.reported.store(bytes, Ordering::Relaxed);
             self.change(bytes.wrapping_sub(reported));
             if bytes < reported {
-                self.freed.notify_waiters();
                 self.memory.line.note_freed();
             }
+            if bytes < reported || reported < SMALL {
+                return Reported::Moved;
+            }
         }
+        Reported::Kept
     }
 
     /// Returns `true` if the connection holds more than it may.
@@ -156,7 +165,7 @@ impl MemoryShare {
     /// Returns `true` if the connection holds more than a little, and all connections together exceed the whole limit.
     #[inline]
     pub(crate) fn is_used_up(&self) -> bool {
-        self.held.load(Ordering::Relaxed) > SMALL && self.memory.used.load(Ordering::Relaxed) > self.memory.limit
+        !self.holds_little() && self.memory.is_used_up()
     }
 
     /// Returns `true` if the connection may hold `held` bytes while all connections together hold `used`.

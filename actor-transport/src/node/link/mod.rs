@@ -13,6 +13,7 @@ pub(crate) mod shared_session;
 pub(crate) mod takeover;
 #[cfg(all(test, loom))]
 mod tests;
+pub(crate) mod unsent;
 mod uploads;
 pub(crate) mod writer;
 pub(crate) mod writer_turns;
@@ -183,11 +184,6 @@ impl PeerLink {
     #[inline]
     pub(crate) fn with<R>(&self, run: impl FnOnce(&mut Session) -> R) -> R {
         self.session.update(SentBy::Writer, run)
-    }
-
-    /// Returns how many calls of the peer are queued or running.
-    pub(crate) fn running_calls(&self) -> usize {
-        self.running_count.load(Ordering::Acquire)
     }
 
     /// Returns `true` if the peer's messages may wait behind one that has no room. Those of a cluster's member must not, for example,

@@ -65,7 +65,7 @@ fn spawn(reader: Box<ReaderState>, start: ReaderStart) {
 ///
 /// Each pass of the loop processes the data that is there, wakes callers, serves requests, and then waits for more data.
 async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
-    // After a takeover, or a wait for room, requests are left that have to be served before more data is processed.
+    // After a takeover, requests are left that have to be served before more data is processed.
     let mut is_serving = start == ReaderStart::Takeover;
     let link = &reader.guard.link.clone();
     // Set when callers were woken for their replies, until the next read has returned.
@@ -113,7 +113,7 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
                 continue;
             }
         }
-        let ReaderState { inputs: streams, stream, news, serving, uploads, .. } = &mut *reader;
+        let ReaderState { inputs: streams, stream, news, uploads, .. } = &mut *reader;
         if stream.is_none() {
             next_retry = 0;
         }
@@ -126,22 +126,15 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
         next_retry = streams.bulk.len();
         // Set if this task has let others run, which begins a new time slice.
         let mut has_yielded = false;
-        let received = poll_fn(|cx| {
-            if serving.has_got_room(cx) {
-                return Poll::Ready(None);
-            }
+        let (received_on, received) = poll_fn(|cx| {
             let received = if uploads.pauses(link, cx) { Poll::Pending } else { streams.poll_receive(cx) };
             if received.is_pending() {
                 link.session.send_chunks(news);
                 has_yielded = true;
             }
-            received.map(Some)
+            received
         })
         .await;
-        let Some((received_on, received)) = received else {
-            is_serving = true;
-            continue;
-        };
         *stream = received_on;
         // If more data is already there, the woken callers run first. Otherwise, they would wait until all of it is
         // processed.

@@ -23,6 +23,7 @@ impl PeerLink {
         let is_held = holds_wakes();
         let sent_by = if is_held { SentBy::NextOperation } else { SentBy::Writer };
         let result = self.session.update(sent_by, run);
+        self.enforce_outbound_limit();
         if is_held {
             wake_after_methods(Some(Waker::from(self.clone())));
         }

@@ -22,7 +22,7 @@ use tokio::sync::Notify;
 
 #[cfg(loom)]
 use self::model::Notify;
-use super::memory::MemoryShare;
+use super::memory::{MemoryShare, Reported};
 use crate::{
     TransportError,
     protocol::{CloseReason, Delivery, Session},
@@ -57,6 +57,8 @@ struct SessionState {
     has_replies: bool,
     /// Number of bytes that the transport was given and has not taken yet.
     stalled_bytes: u64,
+    /// When much data has begun to wait for the peer, or some of it has last left.
+    sent_at: Instant,
 }
 
 /// What the reader is doing.
@@ -83,7 +85,14 @@ pub(crate) enum SentBy {
 
 impl SharedSession {
     pub(crate) fn new(session: Session, inbound: Arc<MemoryShare>, outbound: Arc<MemoryShare>) -> Self {
-        let state = SessionState { session, reader: ReaderStage::Reading, has_replies: false, stalled_bytes: 0 };
+        let begun = now();
+        let state = SessionState {
+            session,
+            reader: ReaderStage::Reading,
+            has_replies: false,
+            stalled_bytes: 0,
+            sent_at: begun,
+        };
         Self {
             state: Mutex::new(state),
             outbox: Mutex::default(),
@@ -91,7 +100,7 @@ impl SharedSession {
             writer: Notify::default(),
             inbound,
             outbound,
-            begun: now(),
+            begun,
         }
     }
 
@@ -167,14 +176,29 @@ impl SharedSession {
         self.lock().session.plan_turn(own)
     }
 
+    /// Returns since when the peer has taken none of its data, if much of that waits.
+    pub(crate) fn sent_at(&self) -> Instant {
+        self.lock().sent_at
+    }
+
+    /// Frees the data that was not sent, once the connection is gone.
+    pub(crate) fn discard_unsent(&self) {
+        let mut state = self.lock();
+        state.session.discard_output();
+        state.stalled_bytes = 0;
+        self.unlock(state, SentBy::NextOperation);
+    }
+
     /// Ends an operation. This is the only place that decides which task sends.
     fn unlock(&self, mut state: MutexGuard<'_, SessionState>, sent_by: SentBy) {
-        let SessionState { session, reader, has_replies, stalled_bytes } = &mut *state;
+        let SessionState { session, reader, has_replies, stalled_bytes, sent_at } = &mut *state;
         // `LastCaller` is for new calls, which do not change the amount of received data.
         if !matches!(sent_by, SentBy::LastCaller) {
             self.inbound.report(session.buffered_bytes());
         }
-        self.outbound.report(session.unsent_bytes() + *stalled_bytes);
+        if self.outbound.report(session.unsent_bytes() + *stalled_bytes) == Reported::Moved {
+            *sent_at = now();
+        }
         // A busy reader looks for data when it has finished, so no other task has to be woken for it.
         let is_due = *reader == ReaderStage::Reading && session.wants_transmit();
         let sends = match sent_by {
@@ -282,7 +306,7 @@ impl SharedSession {
     /// Moves data from the session to the outbox. Returns `true` if there is more.
     fn fill(&self, outbox: &mut Outbox) -> bool {
         let mut state = self.lock();
-        let SessionState { session, has_replies, .. } = &mut *state;
+        let SessionState { session, has_replies, sent_at, .. } = &mut *state;
         // Before the session is attached, `transmit_all` only updates its deadlines. From then on, its data has to wait
         // for the sender.
         if !session.wants_transmit() || (session.is_attached() && !outbox.has_sender()) {
@@ -297,8 +321,8 @@ impl SharedSession {
         }
         // Only large messages, and others queued behind them, need the current time.
         let now = if session.has_lanes() {
-            self.outbound.note_progress();
-            now()
+            *sent_at = now();
+            *sent_at
         } else {
             self.begun
         };

@@ -121,7 +121,7 @@ fn ask_for_room(share: &Arc<MemoryShare>, received: u64, left: u64, deadline_if_
     }
     let share = share.clone();
     let turn = Box::pin(async move {
-        let reservation = share.reserve(|| left, received);
+        let reservation = share.reserve(left, received);
         match deadline_if_alone {
             Some(deadline) => timeout(patience(deadline), reservation).await.ok(),
             None => before(pin!(share.standstill()), reservation).await,

@@ -80,6 +80,7 @@ async fn write(guard: LinkGuard, number: u32) {
             return guard.release();
         }
         tell_ends(link);
+        link.enforce_outbound_limit();
         // Read once: if the process is paused during this turn, the next one notices that it is late.
         let began = now();
         // The time by which this task is late does not count as a stall of the transport.

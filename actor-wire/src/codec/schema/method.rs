@@ -44,7 +44,6 @@ struct Known {
     /// The structure of the results alone.
     results: u64,
     has_flat_arguments: bool,
-    has_bounded_value: bool,
 }
 
 thread_local! {
@@ -109,12 +108,6 @@ impl MethodTypes {
         self.find_out(context).has_flat_arguments
     }
 
-    /// Returns `true` if the method's value has no strings, lists or maps.
-    #[doc(hidden)]
-    pub fn has_bounded_value(self, context: &DecodeContext) -> bool {
-        self.find_out(context).has_bounded_value
-    }
-
     /// Returns what is known of the method, and traces its types the first time. The lock is not held while user code runs.
     fn find_out(self, context: &DecodeContext) -> Known {
         let address = self.describe as usize;
@@ -130,9 +123,8 @@ impl MethodTypes {
         bytes.extend(values.filter_map(Schema::outline).flat_map(u64::to_le_bytes));
         let structure = hash_bytes(&bytes).max(1);
         let has_flat_arguments = schema.parameters().all(|(_, value)| value.is_flat());
-        let has_bounded_value = schema.value.is_bounded();
         let results = hash_bytes(&results);
-        let known = Known { types: self, structure, results, has_flat_arguments, has_bounded_value };
+        let known = Known { types: self, structure, results, has_flat_arguments };
         structures().insert(address, known);
         known
     }

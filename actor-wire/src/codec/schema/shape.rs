@@ -169,12 +169,6 @@ impl Schema {
         matches!(self.nodes[..], [Shape::List(1), Shape::U8]) || self.is_flat_from(0, FLAT_DEPTH_MAX)
     }
 
-    /// Returns `true` if no part of the type is known to have, or may have, a length of its own.
-    pub(super) fn is_bounded(&self) -> bool {
-        use Shape::{Bytes, Gap, List, Map, Opaque, String};
-        !self.nodes.iter().any(|shape| matches!(shape, Opaque(_) | String | Bytes | List(_) | Map(..) | Gap(_)))
-    }
-
     fn is_flat_from(&self, node: u32, depth_left: u32) -> bool {
         let is_flat = |part: &u32| depth_left > 0 && self.is_flat_from(*part, depth_left - 1);
         match self.shape(node) {

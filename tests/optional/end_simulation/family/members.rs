@@ -50,7 +50,7 @@ impl State {
         let child = parent.spawn(B::new(self));
         match doing {
             Doing::Method => B::begin_work(&child),
-            Doing::Stopping => drop(ActorRef::stop_after_queue(&child)),
+            Doing::Stopping => drop(child.stop()),
             Doing::Nothing | Doing::Timer | Doing::SendsToItself => {}
         }
     }

@@ -133,7 +133,7 @@ async fn strangers_may_call_and_watch_but_not_stop_link_or_start_actors_whatever
     burglar.link(vault.clone()).await.unwrap();
     let _ = burglar.panic().await;
     // The stop and the link are refused.
-    while server.dead_letters() < 2 {
+    while server.dead_letters() == 0 || stranger.dead_letters() == 0 {
         tokio::time::sleep(std::time::Duration::from_millis(1)).await;
     }
     assert_eq!(vault.look().await.unwrap(), 7);

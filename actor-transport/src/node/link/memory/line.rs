@@ -1,10 +1,9 @@
 //! The line in which connections wait for room for one large message each.
 //!
-//! A connection reserves the room before the message takes it: before it reads an upload (`link/uploads.rs`), or before a method
-//! makes a reply (`calls/reply_room.rs`). Reservations keep the memory below the half at which connections are refused.
+//! A connection reserves the room before the message takes it: before it reads an upload (`link/uploads.rs`), or before it
+//! decompresses one (`intercept/preparation.rs`). Reservations keep the memory below the half at which connections are refused.
 
 use std::{
-    collections::BTreeMap,
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -12,19 +11,14 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{
-    Instant, OnDrop, later, lock, now,
-    runtime::{sleep_until, timeout},
-};
+use actor_wire::{Instant, OnDrop, later, lock, now, runtime::sleep_until};
 use tokio::sync::Notify;
 
 use super::MemoryShare;
 use crate::waiting::wait_for;
 
-/// How long the room for a reply stays reserved. Its method may run for long, or wait for a call that stands in the line.
-const REPLY_RESERVATION_MAX: Duration = Duration::from_millis(400);
 /// The line stands still if no message has made progress for this long.
-pub(crate) const STANDSTILL: Duration = Duration::from_millis(800);
+const STANDSTILL: Duration = Duration::from_millis(800);
 
 #[derive(Debug, Default)]
 pub(super) struct Line {
@@ -41,23 +35,16 @@ pub(super) struct Line {
 #[derive(Debug, Default)]
 struct Reserved {
     bytes: u64,
-    /// The reservations by their numbers, and so the oldest one first.
-    grants: BTreeMap<u64, Grant>,
-    next_number: u64,
+    /// The number of reservations.
+    count: u64,
     /// When a message has last made progress.
     moved_at: Option<Instant>,
-}
-
-#[derive(Debug)]
-struct Grant {
-    bytes: u64,
-    at: Instant,
 }
 
 /// Room for the bytes of one message that are still to come, freed on drop.
 pub(crate) struct Reservation {
     share: Arc<MemoryShare>,
-    number: u64,
+    bytes: u64,
 }
 
 /// The bytes that a connection holds of a message for which it waits. They do not count against the others, or all could wait for
@@ -96,23 +83,12 @@ impl MemoryShare {
         }
     }
 
-    /// Waits until the connection holds no more than its part. Otherwise, one that does not read would block the front of the line.
-    pub(crate) async fn until_within_part(&self) {
-        let _waiter = self.memory.line.count_waiter();
-        wait_for(&self.freed, || {
-            let part = self.memory.part_among(self.memory.holders.load(Relaxed));
-            if self.holds_little() || self.held() <= part { Some(()) } else { None }
-        })
-        .await;
-    }
-
-    /// Waits in the line, and reserves room. `bytes` is asked for each attempt.
-    pub(crate) async fn reserve(self: &Arc<Self>, bytes: impl Fn() -> u64, parked: u64) -> Reservation {
+    /// Waits in the line, and reserves room.
+    pub(crate) async fn reserve(self: &Arc<Self>, bytes: u64, parked: u64) -> Reservation {
         let line = &self.memory.line;
         let _waiter = line.count_waiter();
         let _first = line.first.lock().await;
         let try_grant = || {
-            let bytes = bytes();
             let mut reserved = lock(&line.reserved);
             // If peers hoard the half, the line goes on in the room that is kept for the others.
             if bytes > 0 && !self.fits(&reserved, bytes, parked) && !self.is_within_part(&reserved, bytes, 0) {
@@ -121,12 +97,7 @@ impl MemoryShare {
             reserved.moved_at = Some(now());
             Some(self.grant(&mut reserved, bytes))
         };
-        loop {
-            // Reservations that grow old wake no task.
-            if let Ok(reservation) = timeout(REPLY_RESERVATION_MAX, wait_for(&line.freed, &try_grant)).await {
-                return reservation;
-            }
-        }
+        wait_for(&line.freed, try_grant).await
     }
 
     /// Waits until the line stands still. Peers that hoard, or a stuck actor, hold the memory then.
@@ -151,17 +122,6 @@ impl MemoryShare {
         }
     }
 
-    /// Frees the room that the node has kept for too long for replies that have not come.
-    pub(crate) fn end_old_reservations(&self) {
-        let now = now();
-        let reserved = &mut *lock(&self.memory.line.reserved);
-        while let Some(oldest) = reserved.grants.first_entry()
-            && later(oldest.get().at, REPLY_RESERVATION_MAX) <= now
-        {
-            reserved.bytes -= oldest.remove().bytes;
-        }
-    }
-
     /// Parks bytes that the connection holds. Returns `None` if too many are parked.
     pub(crate) fn park(self: &Arc<Self>, bytes: u64) -> Option<Parked> {
         if self.memory.line.parked.load(Relaxed) > self.memory.limit / 2 {
@@ -174,7 +134,7 @@ impl MemoryShare {
 
     /// Returns `true` if the connection stays within its part, when it shares with the holders and with this many `waiters`.
     fn is_within_part(&self, reserved: &Reserved, bytes: u64, waiters: u64) -> bool {
-        let rivals = self.memory.holders.load(Relaxed).max(reserved.grants.len() as u64 + waiters + 1);
+        let rivals = self.memory.holders.load(Relaxed).max(reserved.count + waiters + 1);
         self.held() + bytes <= self.memory.part_among(rivals)
             && self.memory.used.load(Relaxed) + reserved.bytes + bytes <= self.memory.limit
     }
@@ -191,22 +151,17 @@ impl MemoryShare {
 
     fn grant(self: &Arc<Self>, reserved: &mut Reserved, bytes: u64) -> Reservation {
         reserved.bytes += bytes;
-        let number = reserved.next_number;
-        reserved.next_number += 1;
-        reserved.grants.insert(number, Grant { bytes, at: now() });
-        Reservation { share: self.clone(), number }
+        reserved.count += 1;
+        Reservation { share: self.clone(), bytes }
     }
 }
 
 impl Reservation {
     /// Frees the room beyond `bytes`, because the connection holds that part of the message now.
     pub(crate) fn shrink_to(&mut self, bytes: u64) {
-        let reserved = &mut *lock(&self.share.memory.line.reserved);
-        if let Some(grant) = reserved.grants.get_mut(&self.number) {
-            let freed = grant.bytes.saturating_sub(bytes);
-            grant.bytes -= freed;
-            reserved.bytes -= freed;
-        }
+        let freed = self.bytes.saturating_sub(bytes);
+        self.bytes -= freed;
+        lock(&self.share.memory.line.reserved).bytes -= freed;
     }
 }
 
@@ -214,9 +169,8 @@ impl Drop for Reservation {
     fn drop(&mut self) {
         let line = &self.share.memory.line;
         let mut reserved = lock(&line.reserved);
-        if let Some(grant) = reserved.grants.remove(&self.number) {
-            reserved.bytes -= grant.bytes;
-        }
+        reserved.bytes -= self.bytes;
+        reserved.count -= 1;
         drop(reserved);
         line.note_freed();
     }

@@ -1,0 +1,121 @@
+//! `stop` first runs what the actor has accepted.
+
+use std::{
+    future::poll_fn,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
+    task::Poll,
+};
+
+use actor_testkit::{LoopbackSystem, Network};
+use distributed_actor::{ActorRef, Context, Node, Terminated, distributed_actor};
+use tokio::time::{sleep, timeout};
+
+use super::{MS, SECOND};
+
+macro_rules! worker {
+    ($name:ident, $system:ty) => {
+        /// Counts the work that it has done.
+        #[derive(Clone, Default)]
+        struct $name(Arc<AtomicUsize>);
+
+        #[distributed_actor(system = $system)]
+        impl $name {
+            #[distributed]
+            async fn work(&mut self) {
+                sleep(10 * MS).await;
+                self.0.fetch_add(1, SeqCst);
+            }
+
+            #[distributed]
+            async fn wait_for_stop(&mut self, #[ctx] ctx: &Context<Self>) {
+                poll_fn(|_| if ctx.is_stopping() { Poll::Ready(()) } else { Poll::Pending }).await;
+            }
+
+            #[distributed]
+            fn depend_on(&self, #[ctx] ctx: &Context<Self>, server: ActorRef<$name>) {
+                ctx.depend_on(&server);
+            }
+
+            #[distributed(urgent)]
+            fn drop_queue(&self, #[ctx] ctx: &Context<Self>) {
+                ctx.stop();
+            }
+        }
+    };
+}
+
+worker!(Worker, Node);
+worker!(Looped, LoopbackSystem);
+
+#[tokio::test(start_paused = true)]
+async fn each_kind_of_actor_learns_of_a_stop_at_once_and_then_runs_its_queue() {
+    for kind in ["plain", "pool", "cloned"] {
+        for is_remote in [false, true] {
+            let [server, client] = Network::seeded(1).nodes().await;
+            let state = Worker::default();
+            let done = state.0.clone();
+            let local = match kind {
+                "plain" => server.spawn(state),
+                "pool" => server.spawn_pool(2, move || state.clone()),
+                _ => server.spawn_cloned(state),
+            };
+            let worker = if is_remote { client.resolve(local.id()).unwrap() } else { local.clone() };
+            for _ in 0..2 {
+                worker.wait_for_stop().cast().await.unwrap();
+            }
+            sleep(SECOND).await;
+            for _ in 0..100 {
+                worker.work().cast().await.unwrap();
+            }
+            assert_eq!(timeout(2 * SECOND, worker.stop()).await, Ok(Terminated::Stopped), "{kind}");
+            assert_eq!((done.load(SeqCst), server.dead_letters()), (100, 0), "{kind}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_actor_of_another_system_runs_its_queue() {
+    let system = LoopbackSystem::new();
+    let state = Looped::default();
+    let done = state.0.clone();
+    let worker = system.spawn(state);
+    worker.wait_for_stop().cast().await.unwrap();
+    for _ in 0..100 {
+        worker.work().cast().await.unwrap();
+    }
+    assert_eq!(timeout(2 * SECOND, worker.stop()).await, Ok(Terminated::Stopped));
+    assert_eq!(done.load(SeqCst), 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_and_its_clients_run_their_queues() {
+    let [node, other] = Network::seeded(1).nodes().await;
+    let state = Worker::default();
+    let server = node.spawn(state.clone());
+    let clients = [node.spawn(state.clone()), other.spawn(state.clone())];
+    for client in &clients {
+        client.depend_on(server.clone()).await.unwrap();
+    }
+    sleep(SECOND).await;
+    for worker in clients.iter().chain([&server]) {
+        worker.wait_for_stop().send().unwrap();
+        (0..100).for_each(|_| worker.work().send().unwrap());
+    }
+    assert_eq!(timeout(3 * SECOND, server.stop()).await, Ok(Terminated::Stopped));
+    assert_eq!(state.0.load(SeqCst), 300);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_in_an_urgent_method_drops_the_queue() {
+    let node = Network::seeded(1).node().await;
+    let state = Worker::default();
+    let worker = node.spawn(state.clone());
+    (0..100).for_each(|_| worker.work().send().unwrap());
+    sleep(MS).await;
+    worker.drop_queue().await.unwrap();
+    worker.terminated().await;
+    assert_eq!((state.0.load(SeqCst), node.dead_letters()), (1, 99));
+}
