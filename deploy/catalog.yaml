@@ -50,8 +50,8 @@ spec:
             - { name: CATALOG_TLS_CERT, value: /run/tls/tls.crt }
             - { name: CATALOG_TLS_KEY, value: /run/tls/tls.key }
             - { name: CATALOG_TLS_CA, value: /run/tls/ca.crt }
-            # For replies that slow clients have not read: a quarter of the memory limit.
-            - { name: CATALOG_OUTBOUND_BYTES_MAX, value: 128Mi }
+            # For replies that slow clients have not read: half of the memory limit.
+            - { name: CATALOG_OUTBOUND_BYTES_MAX, value: 256Mi }
             - { name: CONSOLE_ADDRESS, value: "$(POD_IP):7070" }
             - name: CONSOLE_TOKEN
               valueFrom: { secretKeyRef: { name: catalog, key: console-token } }
@@ -94,6 +94,7 @@ spec:
             - { name: CATALOG_TLS_CERT, value: /run/tls/tls.crt }
             - { name: CATALOG_TLS_KEY, value: /run/tls/tls.key }
             - { name: CATALOG_TLS_CA, value: /run/tls/ca.crt }
+            - { name: CATALOG_OUTBOUND_BYTES_MAX, value: 128Mi }
           resources: { requests: { cpu: 50m, memory: 64Mi }, limits: { memory: 256Mi } }
           securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
           volumeMounts: [{ name: tls, mountPath: /run/tls, readOnly: true }]

@@ -56,8 +56,8 @@ spec:
             - { name: ORDERS_TLS_CERT, value: /run/tls/tls.crt }
             - { name: ORDERS_TLS_KEY, value: /run/tls/tls.key }
             - { name: ORDERS_TLS_CA, value: /run/tls/ca.crt }
-            # For replies that slow clients have not read: a quarter of the memory limit.
-            - { name: ORDERS_OUTBOUND_BYTES_MAX, value: 128Mi }
+            # For replies that slow clients have not read: half of the memory limit.
+            - { name: ORDERS_OUTBOUND_BYTES_MAX, value: 256Mi }
             - { name: GATEWAY_ADDRESS, value: "$(POD_IP):8080" }
             - name: DATABASE_PASSWORD
               valueFrom: { secretKeyRef: { name: orders, key: database-password } }

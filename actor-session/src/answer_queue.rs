@@ -12,9 +12,6 @@ use actor_wire::EncodeBuffer;
 
 use crate::{counted::Counted, hello::Announced, lanes::MessageKind, limits::Limits, passing::Passing};
 
-/// The instance number of the node itself. Its messages may concern any actor, so they neither pass nor are passed.
-const NODE: u64 = 0;
-
 /// A message of an actor of this node.
 #[derive(Debug)]
 pub(crate) struct Answer {
@@ -48,13 +45,6 @@ struct Sender {
     waiting: Vec<Waker>,
 }
 
-impl Answer {
-    /// A `Terminated` frame may serve as a receipt, so it keeps its place like a message of the node.
-    fn sender(&self) -> u64 {
-        if matches!(self.what, MessageKind::Terminated { .. }) { NODE } else { self.instance }
-    }
-}
-
 impl AnswerQueue {
     /// Adds a message. Its actor is paced if the queue holds `bytes_max` or more.
     pub(crate) fn push(&mut self, answer: Answer, agreed: &Announced, bytes_max: u64) {
@@ -62,7 +52,7 @@ impl AnswerQueue {
         if self.may_pass(&answer) && self.budget.take(answer.cost, agreed) {
             return self.passing.push_back(answer);
         }
-        let sender = self.senders.entry(answer.sender()).or_default();
+        let sender = self.senders.entry(answer.instance).or_default();
         sender.queued = sender.queued.saturating_add(1);
         if self.bytes >= bytes_max {
             sender.permits = Some(0);
@@ -88,7 +78,7 @@ impl AnswerQueue {
             self.queued.shrink_to(Limits::SLOTS_KEPT);
             self.passing = VecDeque::new();
         }
-        if let Entry::Occupied(mut entry) = self.senders.entry(answer.sender()) {
+        if let Entry::Occupied(mut entry) = self.senders.entry(answer.instance) {
             let sender = entry.get_mut();
             sender.queued = sender.queued.saturating_sub(1);
             if sender.queued == 0 {
@@ -139,8 +129,9 @@ impl AnswerQueue {
     }
 
     fn may_pass(&self, answer: &Answer) -> bool {
-        let sender = answer.sender();
-        let must_keep_order = sender == NODE || self.senders.contains_key(&sender) || self.senders.contains_key(&NODE);
-        !answer.is_large && !self.queued.is_empty() && !must_keep_order
+        // A `Terminated` frame may serve as a receipt, so it keeps its place.
+        let keeps_place =
+            matches!(answer.what, MessageKind::Terminated { .. }) || self.senders.contains_key(&answer.instance);
+        !answer.is_large && !self.queued.is_empty() && !keeps_place
     }
 }

@@ -143,8 +143,8 @@ pub struct Limits {
     /// Size of the replies that may wait on this node for one peer before its calls are delayed, in bytes. Default: 16 MiB. Follows four
     /// times `message_length_max`.
     ///
-    /// Beyond it, an actor whose replies wait gets one new call of that peer for each reply that leaves. Other actors and other
-    /// peers are not delayed, and neither are `urgent` calls. Calls that have reached the actor still run, and all replies are sent.
+    /// Beyond it, an actor whose replies wait gets one new call of that peer for each reply that leaves. The calls of other actors
+    /// and of other peers are not delayed, and neither are `urgent` calls. Calls that have reached the actor still run, and all replies are sent.
     pub replies_waiting_bytes_max: u64,
     /// Maximum memory for data that waits to be sent, on all connections together, in bytes. Default: 1 GiB. Follows twice
     /// each of the two limits above. Lower it if the process has less than twice as much memory.

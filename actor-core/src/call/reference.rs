@@ -157,8 +157,10 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// Asks the actor to stop when it has run the calls and messages that it has accepted. Await the result to wait for its end.
     ///
     /// [`Context::is_stopping`](crate::Context::is_stopping) is `true` from now on, and the actor's timers and streams pause. Later calls
-    /// fail with `ActorStopped`, and so do calls that still wait for their `when` condition. An actor with clients first serves them
-    /// until they have ended.
+    /// fail with `ActorStopped`, and so do calls that still wait for their `when` condition. An actor with clients first stops them,
+    /// and serves them until they have ended.
+    ///
+    /// A method that awaits the result keeps its own actor busy. So do not await it there if the queued calls call that actor back.
     ///
     /// To drop the queue, call [`Context::stop`](crate::Context::stop) in an `urgent` method, or [`kill`](Self::kill) the actor.
     ///
@@ -254,7 +256,7 @@ fn is_guarded<A: ?Sized + Callable>(actor: &ActorRef<A>) -> bool {
         && actor.system().internals().is_some_and(|node| node.serves(actor.id()))
 }
 
-/// Asks a remote actor to stop with `request`.
+/// Asks a remote actor to stop at this time.
 pub(crate) fn stop_remote<A: ?Sized + Callable>(target: &Target<A>, time: StopTime) -> Termination {
     if internals::is_entity(target.system(), target.id()) {
         return Termination::of_unloading(abilities::request_stop(target.system(), target.id(), time));

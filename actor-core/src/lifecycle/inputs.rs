@@ -52,8 +52,7 @@ impl<A: DistributedActor> Context<A> {
         stream: impl Stream<Item = T> + Send + 'static,
         mut call: impl FnMut(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> Attachment<A> {
-        let repeats = true;
-        let input = self.input(repeats);
+        let input = self.input(InputKind::Stream);
         let end = Arc::new(Mutex::new(Some(CallsAtEnd::<A::System>::new())));
         let feeding = input.clone();
         let reached = end.clone();
@@ -85,8 +84,7 @@ impl<A: DistributedActor> Context<A> {
         future: impl IntoFuture<Output = T, IntoFuture: Send + 'static>,
         call: impl FnOnce(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> CancelToken {
-        let repeats = false;
-        let input = self.input(repeats);
+        let input = self.input(InputKind::Future);
         let future = future.into_future();
         self.spawn_task(input.clone().contain(Box::pin(async move {
             let mut future = pin!(future);
@@ -96,10 +94,10 @@ impl<A: DistributedActor> Context<A> {
     }
 
     /// Creates an input that is tied to the actor's present state, and does not keep the actor alive.
-    pub(super) fn input(&self, repeats: bool) -> Arc<Input<A::System>> {
+    pub(super) fn input(&self, kind: InputKind) -> Arc<Input<A::System>> {
         let core = CellCore::new(self.id.clone(), self.system.clone());
         let actor = self.me.0.clone();
-        Arc::new(Input { core, actor, state: self.state_mark(), repeats })
+        Arc::new(Input { core, actor, state: self.state_mark(), kind })
     }
 }
 
@@ -152,8 +150,16 @@ pub(super) struct Input<S: ActorSystem> {
     pub(super) core: CellCore<S>,
     actor: Weak<ActorCell<S>>,
     state: StateMark<S>,
-    /// `true` for a stream or a periodic timer. Those end at a shutdown, while a single item may still be needed.
-    repeats: bool,
+    kind: InputKind,
+}
+
+/// The source of an input's calls.
+#[derive(Clone, Copy)]
+pub(super) enum InputKind {
+    Future,
+    Stream,
+    Timer,
+    PeriodicTimer,
 }
 
 impl<S: ActorSystem> Input<S> {
@@ -190,7 +196,8 @@ impl<S: ActorSystem> Input<S> {
     /// Returns the actor, if it takes a further item.
     fn wanted(&self) -> Option<Arc<ActorCell<S>>> {
         let actor = self.living()?;
-        let is_over = self.repeats && actor.is_leaving();
+        // A single item may still be needed during a shutdown.
+        let is_over = matches!(self.kind, InputKind::Stream | InputKind::PeriodicTimer) && actor.is_leaving();
         if !is_over && actor.takes_input() { Some(actor) } else { None }
     }
 
@@ -276,7 +283,9 @@ impl<S: ActorSystem> ReplyReceiver for InputCaller<S> {
     }
 
     fn fail(&self, error: SystemError) {
-        if self.method.is_some() {
+        // A timer ends with its actor, whether or not its tick was queued already.
+        let is_last_tick = matches!(self.input.kind, InputKind::Timer | InputKind::PeriodicTimer) && error == STOPPED;
+        if self.method.is_some() && !is_last_tick {
             self.input.core.dead_letter(self.method, error);
         }
     }

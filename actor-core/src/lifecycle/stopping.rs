@@ -46,8 +46,12 @@ impl<S: ActorSystem> ActorCell<S> {
             return self.stop_itself(Stop::AfterCurrent);
         };
         let me = self.me.clone();
+        let is_stored = actor.is_stored();
         actor.mark(move || {
-            if let Some(me) = me.upgrade() {
+            // The request ends with the state for which it was made. Only an entity may have to be loaded for its queue.
+            if let Some(me) = me.upgrade()
+                && (is_stored || !me.mailbox.takes_input())
+            {
                 me.stop_itself(Stop::AfterCurrent);
             }
         });

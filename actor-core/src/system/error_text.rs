@@ -87,10 +87,10 @@ pub(crate) fn failure_of<S: ActorSystem>(method: &MethodInfo, result: &dyn AnyRe
 /// Returns the error of the dead letter for a message whose method has returned `error`. Its outcome is `Executed`.
 #[cold]
 pub(crate) fn failure_with(method: &MethodInfo, error: &dyn Any, class: ErrorType) -> SystemError {
-    // An error that cannot be encoded has become a `TextError` by now.
+    // An error that cannot be encoded has become a `TextError` by now. The type of a generic error is known only here.
     let text = match error.downcast_ref::<TextError>() {
         Some(error) => Some(format!("{error:#}")),
-        None => method.text_of_error(error),
+        None => method.text_of_error(error).or_else(|| error.downcast_ref().cloned()),
     };
     let text = text.unwrap_or_else(|| format!("an error of type {}", class.name()));
     SystemError::Opaque { text: text.into() }

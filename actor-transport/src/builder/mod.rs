@@ -323,6 +323,7 @@ impl NodeBuilder {
     /// Sets a hook that is called for each one-way call that fails, or whose method returns an error.
     ///
     /// The hook runs on the node's own tasks, so it must not block. If it panics, nothing else is affected.
+    /// If it sends messages, it also gets their dead letters, and has to ignore those.
     #[must_use]
     pub fn on_dead_letter(mut self, hook: impl Fn(&DeadLetter) + Send + Sync + 'static) -> Self {
         self.node.on_dead_letter = Some(Box::new(hook));

@@ -47,13 +47,13 @@ async fn the_times_from_the_environment_outlast_later_limits() {
 async fn the_memory_for_unsent_data_comes_from_the_environment_and_outlasts_later_limits() {
     let builder = |value| Node::builder().from_vars("SHOP", [("SHOP_OUTBOUND_BYTES_MAX", value)]);
     // The limit has to hold two messages, of 4 MiB by default.
-    assert!(builder("1 GiB").is_ok());
+    assert!(builder("1 GiB").is_ok() && builder("9M").is_ok());
     for value in ["8Mi", "8388608"] {
         let longer = limits(|it| it.message_length_max += 1);
         let error = builder(value).unwrap().limits(longer).start().await.unwrap_err();
         assert!(error.to_string().contains("`outbound_bytes_per_node_max` is 8388608"), "{error}");
     }
-    for value in ["7Mi", "8388607", "128m", "-1Gi", "99999999999999Gi", "Mi"] {
+    for value in ["7Mi", "8388607", "8M", "1 ton", "-1Gi", "99999999999999Gi", "Mi"] {
         assert_eq!(builder(value).unwrap_err().variable(), "SHOP_OUTBOUND_BYTES_MAX");
     }
 }

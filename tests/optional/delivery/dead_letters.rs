@@ -114,6 +114,16 @@ impl Shared {
     }
 }
 
+struct Generic<E>(E);
+
+#[distributed_actor]
+impl<E: Clone + Send + Sync + 'static> Generic<E> {
+    #[local]
+    fn generic(&self) -> Result<(), E> {
+        Err(self.0.clone())
+    }
+}
+
 #[derive(Clone, Default)]
 struct Letters(Arc<Mutex<Vec<DeadLetter>>>);
 
@@ -204,6 +214,8 @@ async fn the_error_of_a_timer_a_stream_a_post_or_a_local_method_is_a_dead_letter
     shared.later().send().unwrap();
     shared.here().send().unwrap();
     assert_eq!(letters.take().await, ["here: the disk is full", "later: the disk is full"]);
+    node.spawn(Generic(String::from(FULL))).generic().send().unwrap();
+    assert_eq!(letters.take().await, ["generic: the disk is full"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -244,7 +256,7 @@ async fn a_rejected_message_has_one_line_without_its_credential() {
 
 #[tokio::test(start_paused = true)]
 async fn messages_that_may_be_lost_with_their_connection_are_logged() {
-    for is_confirmed in [true, false] {
+    for (is_confirmed, closes) in [(true, false), (false, false), (true, true), (false, true)] {
         let (log, _guard) = Log::begin(Level::WARN);
         let network = Network::seeded(1);
         let [server, client]: [Node; 2] = network.nodes().await;
@@ -254,7 +266,11 @@ async fn messages_that_may_be_lost_with_their_connection_are_logged() {
         network.latency(10 * MS);
         (0..3).for_each(|_| disk.fine().send().unwrap());
         sleep(if is_confirmed { 3 * SECOND } else { MS }).await;
-        network.reset(&server, &client);
+        if closes {
+            server.close()
+        } else {
+            network.reset(&server, &client)
+        }
         sleep(SECOND).await;
         assert_eq!(log.lines(&["may not have arrived", "=3"]).len(), usize::from(!is_confirmed), "{}", log.text());
     }

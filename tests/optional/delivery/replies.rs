@@ -154,9 +154,17 @@ async fn a_batch_gets_all_its_replies_and_delays_no_other_actor() {
             files.fetch(length, seed as u32 * 50).timeout(MINUTES).await.map(|file| file.len())
         }));
         let pings = async {
-            for _ in 0..30 {
+            for number in 0..30 {
                 sleep(100 * MS).await;
-                assert_eq!(other.ping().timeout(300 * MS).await, Ok(1), "seed {seed}");
+                let start = Instant::now();
+                // Neither the end of an actor nor a reply of the node holds up other replies.
+                let brief = server.spawn(Files::default());
+                server.register(&format!("brief {number}"), &brief).unwrap();
+                let found = client.lookup::<Files>(server.address(), &format!("brief {number}")).await.unwrap();
+                tokio::spawn(found.terminated());
+                brief.stop().await;
+                assert_eq!(other.ping().await, Ok(1));
+                assert!(start.elapsed() < 300 * MS, "seed {seed}: {:?}", start.elapsed());
             }
         };
         let (batch, ()) = tokio::join!(batch, pings);

@@ -10,7 +10,10 @@ use std::{
 };
 
 use actor_testkit::{LoopbackSystem, Network};
-use distributed_actor::{ActorRef, Context, Node, Terminated, distributed_actor};
+use distributed_actor::{
+    ActorRef, Context, Node, Terminated, distributed_actor,
+    supervision::{Child, Strategy, Supervisor},
+};
 use tokio::time::{sleep, timeout};
 
 use super::{MS, SECOND};
@@ -37,6 +40,18 @@ macro_rules! worker {
             #[distributed]
             fn depend_on(&self, #[ctx] ctx: &Context<Self>, server: ActorRef<$name>) {
                 ctx.depend_on(&server);
+            }
+
+            #[distributed]
+            fn crash(&self) {
+                panic!("on purpose");
+            }
+
+            #[distributed]
+            async fn stop_with_tick_queued(&mut self, #[ctx] ctx: &Context<Self>) {
+                ctx.call_every(MS, |me| me.work());
+                sleep(SECOND).await;
+                ctx.stop();
             }
 
             #[distributed(urgent)]
@@ -118,4 +133,36 @@ async fn a_stop_in_an_urgent_method_drops_the_queue() {
     worker.drop_queue().await.unwrap();
     worker.terminated().await;
     assert_eq!((state.0.load(SeqCst), node.dead_letters()), (1, 99));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_ends_only_the_state_for_which_it_was_made() {
+    for crashes in [false, true] {
+        let node = Network::seeded(1).node().await;
+        let starts = Arc::new(AtomicUsize::new(0));
+        let counted = starts.clone();
+        let child = Child::new("worker", move || {
+            counted.fetch_add(1, SeqCst);
+            Worker::default()
+        });
+        let tree = Supervisor::builder(Strategy::OneForOne).child(child).start(&node).await.unwrap();
+        let worker: ActorRef<Worker> = tree.child("worker").unwrap();
+        worker.work().send().unwrap();
+        if crashes {
+            worker.crash().send().unwrap();
+        }
+        drop((worker.stop(), worker.stop()));
+        sleep(10 * SECOND).await;
+        assert_eq!((worker.work().await, starts.load(SeqCst)), (Ok(()), 2));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_queued_tick_of_an_actor_that_stops_itself_is_no_dead_letter() {
+    let node = Network::seeded(1).node().await;
+    let state = Worker::default();
+    let worker = node.spawn(state.clone());
+    worker.stop_with_tick_queued().await.unwrap();
+    worker.terminated().await;
+    assert_eq!((state.0.load(SeqCst), node.dead_letters()), (0, 0));
 }

@@ -100,6 +100,8 @@ pub(super) fn bytes(text: &str) -> Result<u64, String> {
     let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
     let factor = match &*unit.to_ascii_lowercase() {
         "" => 1,
+        "m" | "mb" => 1_000_000,
+        "g" | "gb" => 1_000_000_000,
         "mi" | "mib" => 1 << 20,
         "gi" | "gib" => 1 << 30,
         _ => return Err(wrong()),

@@ -67,7 +67,8 @@ impl Extension for Spawning {
         let orphans = lock(&self.places).orphans(link.peer(), why.has_peer_ended());
         for instance in orphans {
             if let Some(actor) = link.inner.actors.get(instance) {
-                actor.stop();
+                // Its supervisor may start a replacement soon.
+                actor.stop_at(actor_core::StopTime::AfterMethod);
             }
         }
     }

@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_core::{
     __macro::MethodParts, __spans::note_refusal, ActorId, CallSide, DeadLetter, DeadLetterLog, ErrorType, Header,
-    LogLimit, MethodInfo, NodeId, OneLine, Outcome, SystemError, TraceParent,
+    LogLimit, MethodInfo, OneLine, Outcome, SystemError, TraceParent,
 };
 use actor_wire::{Instant, forms::Refusal, now};
 
@@ -328,18 +328,18 @@ impl FailureLog {
         self.dead_letters.note(letter, &cause, remote.as_ref().map(|remote| remote as _));
     }
 
-    /// Writes a warning for the messages that were in the network when a connection broke.
+    /// Logs the messages that were in the network when a connection ended. That is a warning, unless a guest has left.
     #[cold]
-    pub(crate) fn note_unconfirmed(&self, peer: NodeId, messages: usize, why: &CloseReason) {
-        if let Some(line) = self.unconfirmed.admit(peer) {
-            tracing::warn!(
-                target: CALLER_TARGET,
-                %peer,
-                messages,
-                why = %OneLine(why),
-                skipped = line.skipped,
-                "a connection was lost, and the latest one-way messages on it may not have arrived"
-            );
+    pub(crate) fn note_unconfirmed(&self, link: &PeerLink, messages: usize, why: &CloseReason) {
+        const TEXT: &str = "a connection has ended, and the latest one-way messages on it may not have arrived";
+        let peer = link.peer();
+        let is_guest = link.guest.is_some();
+        let Some(line) = self.unconfirmed.admit((!is_guest).then_some(peer)) else { return };
+        let why = OneLine(why);
+        if is_guest {
+            tracing::info!(target: CALLER_TARGET, %peer, messages, %why, skipped = line.skipped, "{TEXT}");
+        } else {
+            tracing::warn!(target: CALLER_TARGET, %peer, messages, %why, skipped = line.skipped, "{TEXT}");
         }
     }
 

@@ -99,7 +99,7 @@ impl ReaderTurn<'_> {
                     report_dropped(self.link, call.instance, &call.method, &SystemError::Cancelled);
                 }
                 Event::Cast(key, call) if !is_newest || self.link.is_closed() => {
-                    NodeReply::new(self.link.clone(), InboundKind::Cast(Some(key)), call).fail(SystemError::Cancelled);
+                    NodeReply::new(self.link.clone(), InboundKind::Cast(Some(key)), call).fail(self.link.unserved());
                 }
                 Event::Call(key, call) => self.call(InboundKind::Call(key), call, arrived, inline),
                 Event::Cast(key, call) => self.call(InboundKind::Cast(Some(key)), call, arrived, inline),

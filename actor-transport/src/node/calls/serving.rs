@@ -178,7 +178,7 @@ impl Drop for PeerRequests {
     fn drop(&mut self) {
         for event in self.events.drain(..) {
             if let Event::Cast(key, call) = event {
-                NodeReply::new(self.link.clone(), InboundKind::Cast(Some(key)), call).fail(SystemError::Cancelled);
+                NodeReply::new(self.link.clone(), InboundKind::Cast(Some(key)), call).fail(self.link.unserved());
             }
         }
     }

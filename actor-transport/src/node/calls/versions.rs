@@ -91,7 +91,7 @@ pub(crate) async fn compare(
         link.with(|session| session.schema(now(), method.structure, is_answer, &schema));
         None
     });
-    before(pin!(link.closed()), compared).await.unwrap_or(Err(SystemError::Cancelled))
+    before(pin!(link.closed()), compared).await.unwrap_or_else(|| Err(link.unserved()))
 }
 
 /// Returns the error for versions that do not fit. It shows the two signatures only if they explain the mismatch.

@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 use super::shared_session::{Outbox, SentBy};
 use crate::{
     node::{Inner, PeerLink, connect::entrance::ConnectionSlot},
-    protocol::{CloseReason, Fault, Goodbye},
+    protocol::{CloseReason, Goodbye},
     waiting::wait_for,
 };
 
@@ -111,7 +111,7 @@ impl PeerLink {
     /// calls are cancelled, and watchers, loans and extensions learn of the loss.
     fn close_with(&self, why: &CloseReason, close: &dyn Fn(&mut Session)) {
         let (lost_casts, unconfirmed) = self.with(|session| {
-            let unconfirmed = if why.fault() == Fault::Nobody { 0 } else { session.unconfirmed_casts() };
+            let unconfirmed = if is_orderly(why) { 0 } else { session.unconfirmed_casts() };
             let lost_casts = session.lost_casts(why, self.peer);
             close(session);
             lock(&self.token).take();
@@ -124,7 +124,7 @@ impl PeerLink {
             self.inner.dead_letter(letter);
         }
         if unconfirmed > 0 {
-            self.inner.failure_log.note_unconfirmed(self.peer, unconfirmed, why);
+            self.inner.failure_log.note_unconfirmed(self, unconfirmed, why);
         }
         let running = std::mem::take(&mut *lock(&self.running));
         for token in running.into_tokens() {
@@ -186,6 +186,15 @@ impl PeerLink {
         }
         self.writer_ended();
     }
+}
+
+/// Returns `true` for an end after which the peer still reads what was sent, and runs or reports it.
+fn is_orderly(why: &CloseReason) -> bool {
+    matches!(
+        why,
+        CloseReason::PeerGoodbye(Goodbye::ShuttingDown)
+            | CloseReason::OwnGoodbye(Goodbye::Done | Goodbye::ShuttingDown)
+    )
 }
 
 /// The links that are closed, and still have their connections, by their addresses in memory.

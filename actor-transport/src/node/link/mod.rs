@@ -224,6 +224,12 @@ impl PeerLink {
         self.with(|session| if session.is_closed() { session.watch(0).err() } else { None })
     }
 
+    /// Returns the error of a peer's message that is not served, because this link has ended or was replaced.
+    pub(crate) fn unserved(&self) -> SystemError {
+        let why = "the connection has ended before the message could begin".into();
+        SystemError::Connect { address: self.peer.to_string().into(), why }
+    }
+
     /// Returns `true` if the session has a connection, and is not closed.
     pub(crate) fn is_attached(&self) -> bool {
         self.session.peek(|session| session.is_attached() && !session.is_closed())

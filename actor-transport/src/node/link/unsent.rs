@@ -22,8 +22,8 @@ use crate::{
 const USUAL_PAUSE: Duration = Duration::from_millis(100);
 
 /// What the peer and the log are told.
-const REASON: &str = "the node is out of memory for data that waits to be sent, and this connection holds much and reads \
-                      little (see `Limits::outbound_bytes_per_node_max`)";
+const REASON: &str = "the node is out of memory for data that waits to be sent, and this connection holds the most for the \
+                      longest time (see `Limits::outbound_bytes_per_node_max`)";
 
 /// The state of a node that closes connections to free memory.
 #[derive(Default)]

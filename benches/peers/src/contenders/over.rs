@@ -38,7 +38,6 @@ fn builder(tls: Tls) -> NodeBuilder {
     limits.inbound_bytes_max = 512 << 20;
     limits.inbound_bytes_per_node_max = 512 << 20;
     limits.calls_waiting_bytes_max = 512 << 20;
-    limits.outbound_bytes_per_node_max = 1 << 30;
     Node::builder()
         .limits(limits)
         .transport(TlsTransport::new(tls.clone()))
