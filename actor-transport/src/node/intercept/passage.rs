@@ -220,10 +220,7 @@ impl Passage {
                 Some(end) => inner.runtimes.sleep_until(end),
                 None => Box::pin(pending()),
             };
-            match inner.unless_closed(sleep).await {
-                Some(()) => inner.unless_runtime_has_ended(late),
-                None => SystemError::ShuttingDown,
-            }
+            error_after(&inner, sleep, late).await
         })
     }
 
@@ -239,10 +236,7 @@ impl Passage {
                 inner.runtimes.sleep_until(later(now(), MESSAGE_WAIT_MAX)).await;
             };
             let late = SystemError::Deadline { after: MESSAGE_WAIT_MAX, outcome: Outcome::NotExecuted };
-            match inner.unless_closed(waited).await {
-                Some(()) => inner.unless_runtime_has_ended(late),
-                None => SystemError::ShuttingDown,
-            }
+            error_after(&inner, waited, late).await
         })
     }
 }
@@ -252,6 +246,14 @@ impl Drop for Passage {
         if self.is_counted {
             self.inner.intercepting.unfinished.fetch_sub(1, Ordering::AcqRel);
         }
+    }
+}
+
+/// Returns `late` once `wait` has ended, or another error if the node ends first.
+async fn error_after(inner: &Inner, wait: impl Future<Output = ()>, late: SystemError) -> SystemError {
+    match inner.unless_closed(wait).await {
+        Some(()) => inner.unless_runtime_has_ended(late),
+        None => SystemError::ShuttingDown,
     }
 }
 

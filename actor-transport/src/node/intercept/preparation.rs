@@ -23,7 +23,13 @@ pub(crate) fn needs_preparation(link: &PeerLink, callee: &CalledMethod, call: &A
 /// Returns `true` for a call that has to wait until its peer has taken replies of the same actor.
 #[inline(always)]
 pub(super) fn is_paced(link: &PeerLink, callee: &CalledMethod, call: &ArrivedCall) -> bool {
-    link.is_paced(call.instance) && call.reply.key().is_some() && !callee.info.is_urgent()
+    link.is_paced(call.instance) && may_be_paced(callee, call)
+}
+
+/// A message adds no reply, and an urgent call may be the one that ends the download.
+#[inline(always)]
+fn may_be_paced(callee: &CalledMethod, call: &ArrivedCall) -> bool {
+    call.reply.key().is_some() && !callee.info.is_urgent()
 }
 
 /// Waits until the call can begin. The future may be dropped at any time.
@@ -39,7 +45,7 @@ pub(super) fn prepare(
     let link = link.clone();
     let mut callee = callee.clone();
     let instance = call.instance;
-    let may_be_paced = call.reply.key().is_some() && !callee.info.is_urgent();
+    let may_be_paced = may_be_paced(&callee, call);
     let is_compressed = call.compression.is_some();
     let received = call.body.len() as u64;
     let length = call.arguments_length() as u64;
