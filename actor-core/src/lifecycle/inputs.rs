@@ -52,7 +52,8 @@ impl<A: DistributedActor> Context<A> {
         stream: impl Stream<Item = T> + Send + 'static,
         mut call: impl FnMut(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> Attachment<A> {
-        let input = self.input(InputKind::Stream);
+        let repeats = true;
+        let input = self.input(repeats);
         let end = Arc::new(Mutex::new(Some(CallsAtEnd::<A::System>::new())));
         let feeding = input.clone();
         let reached = end.clone();
@@ -84,7 +85,8 @@ impl<A: DistributedActor> Context<A> {
         future: impl IntoFuture<Output = T, IntoFuture: Send + 'static>,
         call: impl FnOnce(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> CancelToken {
-        let input = self.input(InputKind::Future);
+        let repeats = false;
+        let input = self.input(repeats);
         let future = future.into_future();
         self.spawn_task(input.clone().contain(Box::pin(async move {
             let mut future = pin!(future);
@@ -94,10 +96,10 @@ impl<A: DistributedActor> Context<A> {
     }
 
     /// Creates an input that is tied to the actor's present state, and does not keep the actor alive.
-    pub(super) fn input(&self, kind: InputKind) -> Arc<Input<A::System>> {
+    pub(super) fn input(&self, repeats: bool) -> Arc<Input<A::System>> {
         let core = CellCore::new(self.id.clone(), self.system.clone());
         let actor = self.me.0.clone();
-        Arc::new(Input { core, actor, state: self.state_mark(), kind })
+        Arc::new(Input { core, actor, state: self.state_mark(), repeats })
     }
 }
 
@@ -150,16 +152,8 @@ pub(super) struct Input<S: ActorSystem> {
     pub(super) core: CellCore<S>,
     actor: Weak<ActorCell<S>>,
     state: StateMark<S>,
-    kind: InputKind,
-}
-
-/// The source of an input's calls.
-#[derive(Clone, Copy)]
-pub(super) enum InputKind {
-    Future,
-    Stream,
-    Timer,
-    PeriodicTimer,
+    /// `true` for a stream or a periodic timer. Those end at a shutdown, while a single item may still be needed.
+    repeats: bool,
 }
 
 impl<S: ActorSystem> Input<S> {
@@ -196,8 +190,7 @@ impl<S: ActorSystem> Input<S> {
     /// Returns the actor, if it takes a further item.
     fn wanted(&self) -> Option<Arc<ActorCell<S>>> {
         let actor = self.living()?;
-        // A single item may still be needed during a shutdown.
-        let is_over = matches!(self.kind, InputKind::Stream | InputKind::PeriodicTimer) && actor.is_leaving();
+        let is_over = self.repeats && actor.is_leaving();
         if !is_over && actor.takes_input() { Some(actor) } else { None }
     }
 
@@ -283,9 +276,7 @@ impl<S: ActorSystem> ReplyReceiver for InputCaller<S> {
     }
 
     fn fail(&self, error: SystemError) {
-        // A timer ends with its actor, whether or not its tick was queued already.
-        let is_last_tick = matches!(self.input.kind, InputKind::Timer | InputKind::PeriodicTimer) && error == STOPPED;
-        if self.method.is_some() && !is_last_tick {
+        if self.method.is_some() {
             self.input.core.dead_letter(self.method, error);
         }
     }

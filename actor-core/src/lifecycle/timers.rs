@@ -9,7 +9,7 @@ use std::{
 
 use actor_wire::{Instant, after, lock, now};
 
-use super::inputs::{Input, InputKind};
+use super::inputs::Input;
 use crate::{
     ActorRef, ActorSystem, Call, CancelToken, Context, DistributedActor, Local, Method,
     call::{CallOptions, cancel::Latch},
@@ -96,7 +96,8 @@ impl<A: DistributedActor> Context<A> {
         period: Option<Duration>,
         mut tick: impl FnMut(&Arc<Input<A::System>>) -> Option<Arc<Latch>> + Send + 'static,
     ) -> Timer {
-        let input = self.input(if period.is_some() { InputKind::PeriodicTimer } else { InputKind::Timer });
+        let repeats = period.is_some();
+        let input = self.input(repeats);
         let mut at = after(delay);
         Timer(self.spawn_task(input.clone().contain(Box::pin(async move {
             loop {

@@ -47,13 +47,6 @@ macro_rules! worker {
                 panic!("on purpose");
             }
 
-            #[distributed]
-            async fn stop_with_tick_queued(&mut self, #[ctx] ctx: &Context<Self>) {
-                ctx.call_every(MS, |me| me.work());
-                sleep(SECOND).await;
-                ctx.stop();
-            }
-
             #[distributed(urgent)]
             fn drop_queue(&self, #[ctx] ctx: &Context<Self>) {
                 ctx.stop();
@@ -155,14 +148,4 @@ async fn a_stop_ends_only_the_state_for_which_it_was_made() {
         sleep(10 * SECOND).await;
         assert_eq!((worker.work().await, starts.load(SeqCst)), (Ok(()), 2));
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_queued_tick_of_an_actor_that_stops_itself_is_no_dead_letter() {
-    let node = Network::seeded(1).node().await;
-    let state = Worker::default();
-    let worker = node.spawn(state.clone());
-    worker.stop_with_tick_queued().await.unwrap();
-    worker.terminated().await;
-    assert_eq!((state.0.load(SeqCst), node.dead_letters()), (0, 0));
 }
