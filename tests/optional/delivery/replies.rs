@@ -159,7 +159,7 @@ async fn a_batch_gets_all_its_replies_and_delays_no_other_actor() {
                 let start = Instant::now();
                 // Neither the end of an actor nor a reply of the node holds up other replies.
                 let brief = server.spawn(Files::default());
-                server.register(&format!("brief {number}"), &brief).unwrap();
+                server.register(format!("brief {number}"), &brief).unwrap();
                 let found = client.lookup::<Files>(server.address(), &format!("brief {number}")).await.unwrap();
                 tokio::spawn(found.terminated());
                 brief.stop().await;
