@@ -27,7 +27,7 @@ impl Store {
         bytes
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     async fn wait(&mut self) {
         std::future::pending::<()>().await;
     }

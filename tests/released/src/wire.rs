@@ -151,7 +151,9 @@ pub async fn visit_as_guest(address: &str) {
         streams(&peer).await;
         assert_eq!(peer.ask_name(own.clone()).await.unwrap(), ("visitor".into(), own.clone()));
         assert!(node.spawn_on(peer.id().node(), Peer::spawn_create("started".into())).await.is_err());
-        let end = peer.stop();
+        // The refusal to stop is a `NodeLost`, too. Only the watch shows the dismissal.
+        assert!(matches!(peer.stop().await, Terminated::NodeLost(_)));
+        let end = peer.terminated();
         assert_eq!(peer.halve(8).await, Ok(4));
         println!("{}", node.id());
         assert!(matches!(end.await, Terminated::NodeLost(_)));
