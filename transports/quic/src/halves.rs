@@ -34,6 +34,8 @@ struct BulkStreams<S> {
     /// The stream that is being opened or accepted. It is kept from one poll to the next.
     next: Option<NextStream<S>>,
     open: Box<dyn Fn() -> NextStream<S> + Send>,
+    /// Why the peer opens no further streams.
+    lost: Option<ConnectionError>,
 }
 
 impl<S: Send> BulkStreams<S> {
@@ -41,7 +43,7 @@ impl<S: Send> BulkStreams<S> {
         connection: quinn::Connection,
         open: impl Fn(quinn::Connection) -> F + Send + 'static,
     ) -> Self {
-        Self { streams: Vec::new(), next: None, open: Box::new(move || Box::pin(open(connection.clone()))) }
+        Self { streams: Vec::new(), next: None, open: Box::new(move || Box::pin(open(connection.clone()))), lost: None }
     }
 
     /// Opens or accepts the next stream.
@@ -63,17 +65,24 @@ impl<S: Send> BulkStreams<S> {
 
     /// Returns the stream with this index once the peer has opened it. Only the poll for the first missing stream
     /// accepts new ones.
+    ///
+    /// When the connection has ended, the streams that were opened can still be read, and each other one fails.
     fn poll_opened(&mut self, cx: &mut Context<'_>, stream: usize) -> Poll<Result<&mut S, ConnectionError>> {
-        if stream == self.streams.len() {
-            while self.poll_next(cx)?.is_ready() {}
-            if self.streams.len() > stream + 1 {
-                // Streams with a higher index were polled before they existed. Poll them again.
+        if stream == self.streams.len() && self.lost.is_none() {
+            while self.lost.is_none()
+                && let Poll::Ready(accepted) = self.poll_next(cx)
+            {
+                self.lost = accepted.err();
+            }
+            if self.streams.len() > stream + 1 || self.lost.is_some() {
+                // Streams with a higher index were polled too early. Poll them again.
                 cx.waker().wake_by_ref();
             }
         }
-        match self.streams.get_mut(stream) {
-            Some(stream) => Poll::Ready(Ok(stream)),
-            None => Poll::Pending,
+        match (self.streams.get_mut(stream), &self.lost) {
+            (Some(stream), _) => Poll::Ready(Ok(stream)),
+            (None, Some(error)) => Poll::Ready(Err(error.clone())),
+            (None, None) => Poll::Pending,
         }
     }
 }
@@ -246,5 +255,31 @@ impl Drop for QuicSender {
             connection.close(0_u8.into(), &[]);
             drop(port);
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        future::ready,
+        sync::atomic::{AtomicU8, Ordering},
+        task::Waker,
+    };
+
+    use super::*;
+
+    #[test]
+    fn a_closed_connection_gives_the_streams_that_were_opened_and_ends_all_others() {
+        let accepted = AtomicU8::new(0);
+        let open = Box::new(move || -> NextStream<u8> {
+            let number = accepted.fetch_add(1, Ordering::Relaxed);
+            Box::pin(ready(if number < 2 { Ok(number) } else { Err(ConnectionError::Reset) }))
+        });
+        let mut bulk = BulkStreams { streams: Vec::new(), next: None, open, lost: None };
+        let cx = &mut Context::from_waker(Waker::noop());
+        for stream in 0..BULK_STREAMS {
+            let expected = if stream < 2 { Ok(stream) } else { Err(ConnectionError::Reset) };
+            assert_eq!(bulk.poll_opened(cx, stream.into()).map_ok(|it| *it), Poll::Ready(expected), "{stream}");
+        }
     }
 }
