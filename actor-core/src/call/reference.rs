@@ -158,9 +158,10 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     /// [`Context::is_stopping`](crate::Context::is_stopping) is `true` from now on, and the actor's timers and streams pause. Later calls
     /// fail with `ActorStopped`, and so do calls that still wait for their `when` condition. An actor with clients first stops them,
-    /// and serves them until they have ended.
+    /// and serves them until they have ended. Its timers and streams go on until then.
     ///
-    /// A method that awaits the result keeps its own actor busy. So do not await it there if the queued calls call that actor back.
+    /// A method that awaits the result keeps its own actor busy. If the queued calls call that actor back, each of them waits until its
+    /// deadline. Await the result in [`Context::pipe`](crate::Context::pipe) instead.
     ///
     /// To drop the queue, call [`Context::stop`](crate::Context::stop) in an `urgent` method, or [`kill`](Self::kill) the actor.
     ///

@@ -188,7 +188,7 @@ impl<A: ?Sized + Callable> Context<A> {
         }
         let Some(me) = self.me.0.upgrade() else { return true };
         let is_abandoned = me.references.fate() == Fate::Abandoned;
-        me.is_leaving() || me.mailbox.is_stopping() || is_abandoned || !me.takes_input()
+        me.is_leaving() || me.mailbox.is_stopping() || is_abandoned || !me.takes_input() || me.serves_last_clients()
     }
 
     /// Sets whether a supervisor restarts this actor when it has ended, however it ends.

@@ -153,12 +153,19 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Stops the actor's clients, and then the actor itself, each at this time.
     pub(super) fn stop_at(&self, time: StopTime) {
         if self.waits_for_clients(time) {
-            return;
+            // A client may wait for a method that waits for `is_stopping`.
+            return self.wake_running();
         }
         match time {
             StopTime::AfterMethod => self.stop_itself(Stop::AfterCurrent),
             StopTime::AfterQueue => self.stop_after_queue(),
         }
+    }
+
+    /// Returns `true` if the actor or its pool was asked to stop, and serves its clients until they have ended.
+    pub(super) fn serves_last_clients(&self) -> bool {
+        let has_asked = |cell: &Self| cell.listeners.get().is_some_and(|it| it.link_state().links.asked_clients);
+        has_asked(self) || self.owner().and_then(|owner| owner.front()).is_some_and(|front| has_asked(&front))
     }
 
     /// Adds a link from this actor to another one.

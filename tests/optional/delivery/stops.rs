@@ -38,6 +38,11 @@ macro_rules! worker {
             }
 
             #[distributed]
+            async fn wait_for_stop_of(&mut self, other: ActorRef<$name>) {
+                other.wait_for_stop().await.unwrap();
+            }
+
+            #[distributed]
             fn depend_on(&self, #[ctx] ctx: &Context<Self>, server: ActorRef<$name>) {
                 ctx.depend_on(&server);
             }
@@ -114,6 +119,28 @@ async fn a_server_and_its_clients_run_their_queues() {
     }
     assert_eq!(timeout(3 * SECOND, server.stop()).await, Ok(Terminated::Stopped));
     assert_eq!(state.0.load(SeqCst), 300);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_learns_of_a_stop_while_a_client_still_waits_for_it() {
+    for kind in ["plain", "pool", "cloned", "supervised"] {
+        let node = Network::seeded(1).node().await;
+        let child = Child::new("server", Worker::default);
+        let tree = Supervisor::builder(Strategy::OneForOne).child(child).start(&node).await.unwrap();
+        let server = match kind {
+            "plain" => node.spawn(Worker::default()),
+            "pool" => node.spawn_pool(2, Worker::default),
+            "cloned" => node.spawn_cloned(Worker::default()),
+            _ => tree.child("server").unwrap(),
+        };
+        let client = node.spawn(Worker::default());
+        client.depend_on(server.clone()).await.unwrap();
+        client.wait_for_stop_of(server.clone()).send().unwrap();
+        sleep(SECOND).await;
+        let stopped = async { if kind == "supervised" { drop(tree.stop().await) } else { drop(server.stop().await) } };
+        assert!(timeout(SECOND, stopped).await.is_ok(), "{kind}");
+        assert_eq!(node.dead_letters(), 0, "{kind}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
