@@ -34,6 +34,8 @@ pub(crate) struct AnswerQueue {
     senders: BTreeMap<u64, Sender>,
     /// The length of all messages.
     bytes: u64,
+    /// `true` once no call waits for a permit any more.
+    is_released: bool,
 }
 
 #[derive(Debug, Default)]
@@ -99,6 +101,9 @@ impl AnswerQueue {
 
     /// Takes a permit for a call, if its actor is paced. `waker` is woken when there may be one.
     pub(crate) fn poll_permit(&mut self, instance: u64, waker: &Waker) -> Poll<()> {
+        if self.is_released {
+            return Poll::Ready(());
+        }
         let Some(Sender { permits: Some(permits), waiting, .. }) = self.senders.get_mut(&instance) else {
             return Poll::Ready(());
         };
@@ -110,6 +115,14 @@ impl AnswerQueue {
             waiting.push(waker.clone());
         }
         Poll::Pending
+    }
+
+    /// Ends all waits for a permit, now and later. Adds the calls that have waited to `wakers`.
+    pub(crate) fn release(&mut self, wakers: &mut Vec<Waker>) {
+        self.is_released = true;
+        for sender in self.senders.values_mut() {
+            wakers.append(&mut sender.waiting);
+        }
     }
 
     /// Drops all messages. Adds the calls that have waited to `wakers`.

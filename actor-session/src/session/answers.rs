@@ -37,7 +37,14 @@ impl Session {
             }
             Reply::System(error) => {
                 let Some(instance) = self.end_call(key) else { return false };
-                self.answer_error(key.0, instance, &error);
+                if matches!(error, SystemError::ShuttingDown) {
+                    // The connection may end before the actor's earlier replies have left, and the caller could then not
+                    // tell that this call has not run.
+                    self.refuse(key.0, &error);
+                    self.inbound.release(key.0, self.wire.main.output.epoch());
+                } else {
+                    self.answer_error(key.0, instance, &error);
+                }
                 true
             }
         }
@@ -104,6 +111,11 @@ impl Session {
     /// Waits until a new call of an actor that [is paced](Self::is_paced) may begin, because one of its replies has left.
     pub fn poll_paced_call(&mut self, instance: u64, waker: &Waker) -> Poll<()> {
         self.answers.poll_permit(instance, waker)
+    }
+
+    /// Makes [`poll_paced_call`](Self::poll_paced_call) ready from now on. The actors still count as paced.
+    pub fn release_paced_calls(&mut self) {
+        self.answers.release(&mut self.wakers);
     }
 
     /// Returns the calls that the owner is processing, each with its actor.

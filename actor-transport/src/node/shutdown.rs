@@ -94,6 +94,10 @@ impl Inner {
             let ending: Vec<_> = self.actors.all().into_iter().filter(AnyLocal::is_stopping).collect();
             return self.last_ends(ending).await;
         }
+        // These calls could wait for the whole drain time, and so could the messages behind them.
+        for link in self.peers.links() {
+            link.with(Session::release_paced_calls);
+        }
         // Before anything stops, so that no other node starts something new with this one.
         self.take_step(ShutdownStep::Leave).await;
         self.connector.listening.stop(&self.runtimes);

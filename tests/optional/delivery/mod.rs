@@ -3,6 +3,7 @@
 mod dead_letters;
 mod hoarders;
 mod replies;
+mod shutdowns;
 mod stops;
 mod waiting;
 

@@ -3,13 +3,19 @@
 //!
 //! A rejected caller gets none of these, so it learns no schema, and reserves no memory.
 
-use std::{future::poll_fn, sync::Arc};
+use std::{
+    future::poll_fn,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use actor_core::{BoxFuture, SystemError};
 use actor_wire::{Instant, runtime::timeout};
 
 use crate::node::{
-    PeerLink,
+    NodeStage, PeerLink,
     calls::{begin::CalledMethod, serving::ArrivedCall, versions::compare},
     link::memory::patience,
 };
@@ -30,6 +36,25 @@ pub(super) fn is_paced(link: &PeerLink, callee: &CalledMethod, call: &ArrivedCal
 #[inline(always)]
 fn may_be_paced(callee: &CalledMethod, call: &ArrivedCall) -> bool {
     call.reply.key().is_some() && !callee.info.is_urgent()
+}
+
+/// Set once a shutdown has refused a paced call of a link.
+#[derive(Default)]
+struct HasRefusedPaced(AtomicBool);
+
+/// Returns `true` for a call that a shutdown refuses like a new one, because it is paced. Its reply could hardly leave in time,
+/// and its caller may have another server.
+#[inline]
+pub(super) fn is_too_late(link: &PeerLink, callee: &CalledMethod, call: &ArrivedCall) -> bool {
+    if link.inner.stage() == NodeStage::Running || !may_be_paced(callee, call) {
+        return false;
+    }
+    // The caller may send a refused call again, so no call that has waited behind it may run first.
+    let has_refused = link.state::<HasRefusedPaced>();
+    let is_refused = (has_refused.0.load(Ordering::Acquire) || link.is_paced(call.instance))
+        && !link.inner.serves_while_leaving(call.instance, &call.reply, &call.body);
+    has_refused.0.fetch_or(is_refused, Ordering::AcqRel);
+    is_refused
 }
 
 /// Waits until the call can begin. The future may be dropped at any time.

@@ -23,7 +23,7 @@ use super::{
     entry::header_and_user,
     lines::{LAST_GATE, LineKey},
     passage::{Order, Passage},
-    preparation::{is_paced, needs_preparation, prepare},
+    preparation::{is_paced, is_too_late, needs_preparation, prepare},
 };
 use crate::node::{
     PeerLink,
@@ -266,7 +266,11 @@ impl WaitingCall {
         call.reply.observe(attempt.observer);
         // An earlier call to this name was refused, and will be sent again. This one must not overtake it.
         let is_outdated = is_for_name && call.reply.key().is_some() && !link.inner.kept.is_name_number(call.instance);
-        let callee = if is_outdated { Err(link.inner.unknown_actor(call.instance)) } else { callee };
+        let callee = match callee {
+            _ if is_outdated => Err(link.inner.unknown_actor(call.instance)),
+            Ok(callee) if is_too_late(link, &callee, &call) => Err(SystemError::ShuttingDown),
+            callee => callee,
+        };
         match header.and_then(|header| Ok((header, callee?))) {
             Ok((header, callee)) => {
                 call.header = header;
