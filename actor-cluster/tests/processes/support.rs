@@ -41,7 +41,7 @@ impl Probe {
         summary(&self.node.cluster().view())
     }
 
-    #[distributed]
+    #[distributed(cancellable)]
     pub async fn hang(&mut self) {
         std::future::pending().await
     }
