@@ -6,6 +6,8 @@
 //! [`"posts"`](super::exported_posts), and only that if it has no state. The stored results of calls are not a part of it:
 //! they stay as the row has them. If entries are missing, `"damage"` says so, and an import refuses it.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use super::{
@@ -19,6 +21,8 @@ use crate::{
     ledger::{Expiry, Ledger, Tables, reminders::Reminders},
     record::json::{Json, record_of, reminders_of, state_of},
 };
+
+const IN_MILLISECONDS: &str = "a time has to be in milliseconds since 1970";
 
 /// What an import consists of.
 pub(super) struct Import {
@@ -108,7 +112,7 @@ pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box
     match json.get("reminders") {
         Some(Json::Object(all)) => {
             for (name, at) in all {
-                reminders.set(name, Some(time_of(at)?));
+                reminders.set(name, Some(time_of(at).map_err(|why| format!("the reminder `{name}`: {why}"))?));
             }
         }
         Some(_) => return Err("`reminders` has to be an object".into()),
@@ -127,12 +131,25 @@ pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box
     if !has_entry_store {
         tables.edit_inside(std::mem::take(&mut edits));
     }
-    let expires_at = json.get("expires_at").map(time_of).transpose()?;
+    let expires_at = json.get("expires_at").map(expiry_of).transpose().map_err(|why| format!("`expires_at`: {why}"))?;
     Ok(Import { state: Some(state), tables, edits, expires_at, posts })
 }
 
-fn time_of(json: &Json) -> Result<u64, Box<str>> {
-    json.as_u64()
-        .filter(|at| *at <= i64::MAX as u64)
-        .ok_or_else(|| "a time has to be in milliseconds since 1970".into())
+/// Reads the time of an expiry. One in the first years after 1970 is a mistake, which would delete the state at once.
+fn expiry_of(json: &Json) -> Result<u64, String> {
+    const EARLIEST: u64 = 100_000_000_000;
+    let at = time_of(json)?;
+    if at < EARLIEST { Err(format!("{IN_MILLISECONDS}, but {at} looks like seconds")) } else { Ok(at) }
+}
+
+/// Reads a time, and refuses one that lies in this century if it is taken for another unit.
+fn time_of(json: &Json) -> Result<u64, String> {
+    const CENTURY_IN_SECONDS: Range<u64> = 1_000_000_000..4_000_000_000;
+    let at = json.as_u64().filter(|at| *at <= i64::MAX as u64).ok_or(IN_MILLISECONDS)?;
+    for (unit, per_second) in [("seconds", 1), ("microseconds", 1_000_000), ("nanoseconds", 1_000_000_000)] {
+        if CENTURY_IN_SECONDS.contains(&(at / per_second)) {
+            return Err(format!("{IN_MILLISECONDS}, but {at} looks like {unit}"));
+        }
+    }
+    Ok(at)
 }
