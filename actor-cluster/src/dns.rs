@@ -15,8 +15,6 @@ pub struct DnsName {
     address: Address,
     /// `host:port`.
     authority: String,
-    /// The path after the authority.
-    rest: String,
 }
 
 impl DnsName {
@@ -26,15 +24,11 @@ impl DnsName {
     /// [`SystemError::BadAddress`] if the address is invalid, or has no host and port.
     pub fn new(address: impl IntoAddress) -> Result<Self, SystemError> {
         let address = address.into_address()?;
-        let rest = address.rest();
-        let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let authority = authority.to_owned();
-        let path = path.to_owned();
-        if authority.rsplit_once(':').is_none_or(|(host, port)| host.is_empty() || port.parse::<u16>().is_err()) {
+        let Ok(authority) = address.authority_with_port() else {
             let why = "expected a host and a port, as in `tcp://nodes.example:5301`".into();
             return Err(SystemError::BadAddress { address: without_secrets(address.as_str()).into(), why });
-        }
-        Ok(Self { address, authority, rest: path })
+        };
+        Ok(Self { address, authority })
     }
 }
 
@@ -51,7 +45,9 @@ impl Discovery for DnsName {
                 address: without_secrets(self.address.as_str()).into(),
                 why: error.to_string().into(),
             })?;
-            found.map(|socket| format!("{}://{socket}{}", self.address.scheme(), self.rest).into_address()).collect()
+            found
+                .map(|socket| format!("{}://{socket}{}", self.address.scheme(), self.address.tail()).into_address())
+                .collect()
         })
     }
 

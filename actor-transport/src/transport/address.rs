@@ -3,13 +3,14 @@
 use std::{fmt, net::SocketAddr, str::FromStr};
 
 use actor_core::SystemError;
-use actor_wire::input::without_secrets;
+use actor_wire::input::{stray_characters, without_secrets};
 
 use super::TransportError;
 
 /// The address of a node, for example `tcp://127.0.0.1:5301`.
 ///
-/// The scheme selects the transport, which interprets the rest.
+/// The scheme selects the transport, which interprets the rest. `tcp`, `tls` and `quic` need a host and a port. `ws` and `wss`
+/// take a URL, whose port may be left out. Parsing checks that, and refuses line breaks and quotes around any address.
 ///
 /// `Display` and [`as_str`](Self::as_str) give the whole address. `Debug`, errors, log lines and snapshots have `***` in place of
 /// its login, its query and its fragment, which may be secret.
@@ -24,8 +25,64 @@ pub struct Address {
 /// Maximum length of an address in bytes. Peers send addresses to each other.
 const LENGTH_MAX: usize = 256;
 const CLOSURE_SCHEME: &str = "closure";
+/// The built-in schemes whose addresses are a host and a port.
+const WITH_PORT: [&str; 3] = ["tcp", "tls", "quic"];
+/// The built-in schemes whose addresses are URLs, and their default ports.
+const URLS: [(&str, u16); 2] = [("ws", 80), ("wss", 443)];
+/// Each of these ends the host and the port.
+const SEPARATORS: [char; 3] = ['/', '?', '#'];
 
 impl Address {
+    /// Splits off the scheme, and checks nothing of the rest. For stored addresses, which have to open.
+    pub(crate) fn unchecked(text: &str) -> Result<Self, &'static str> {
+        if text.is_empty() {
+            return Err("the address is empty; expected one such as `tcp://host:port`");
+        }
+        let (scheme, rest) =
+            text.split_once("://").ok_or("expected a scheme, `://` and the rest, as in `tcp://host:port`")?;
+        let plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'+' | b'-' | b'.');
+        if scheme.is_empty() || !scheme.bytes().all(plain) {
+            return Err("a scheme is made of lower-case letters, digits, `+`, `-` and `.`");
+        }
+        if rest.is_empty() {
+            return Err("nothing follows `://`");
+        }
+        if text.len() > LENGTH_MAX {
+            return Err("it is longer than 256 bytes");
+        }
+        Ok(Self { text: text.into(), scheme_length: scheme.len() })
+    }
+
+    /// Checks that an address of a built-in scheme has a host and a port.
+    fn check_server(&self) -> Result<(), String> {
+        let scheme = self.scheme();
+        if WITH_PORT.contains(&scheme) {
+            if self.host_and_port().is_err() || self.rest().contains('@') {
+                return Err(format!(
+                    "expected `{scheme}://host:port`, with a port from 0 to 65535 and nothing behind it"
+                ));
+            }
+        } else if self.default_port().is_none() {
+            return Ok(());
+        } else if self.authority_with_port().is_err() || self.text.contains(char::is_whitespace) {
+            return Err(format!(
+                "expected `{scheme}://host:port/path` without spaces; the port and the path are optional"
+            ));
+        }
+        // Finds a reference such as `$(POD_IP)` that was not replaced, or was replaced with nothing.
+        let host = self.host();
+        let is_name = !host.is_empty()
+            && !host.starts_with('.')
+            && !host.contains("..")
+            && host.chars().all(|letter| letter.is_ascii_alphanumeric() || "-._".contains(letter));
+        let is_ip = host.split('%').next().is_some_and(|ip| ip.parse::<std::net::IpAddr>().is_ok());
+        if is_name || is_ip {
+            return Ok(());
+        }
+        let (shown, _) = self.shown_server();
+        Err(format!("`{}` is neither a host name nor an IP address", shown.escape_debug()))
+    }
+
     /// Returns the part before `://`.
     #[must_use]
     pub fn scheme(&self) -> &str {
@@ -59,30 +116,65 @@ impl Address {
 
     /// Returns the host, if the address names one, without the brackets of an IPv6 address.
     pub(crate) fn host(&self) -> &str {
-        let authority = self.rest().split('/').next().unwrap_or_default();
-        let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
+        let (host, _) = self.split_server();
         host.trim_start_matches('[').trim_end_matches(']')
+    }
+
+    /// Returns the host and the port as they are written.
+    fn split_server(&self) -> (&str, Option<&str>) {
+        let server = without_login(self.rest()).split(SEPARATORS).next().unwrap_or_default();
+        match server.rsplit_once(':') {
+            Some((host, port)) if !server.ends_with(']') => (host, Some(port)),
+            _ => (server, None),
+        }
+    }
+
+    fn default_port(&self) -> Option<u16> {
+        URLS.iter().find(|(scheme, _)| *scheme == self.scheme()).map(|(_, port)| *port)
+    }
+
+    /// Returns the port, or the default one of the scheme. Returns `None` if the address has no host and port.
+    fn port(&self) -> Option<u16> {
+        let (host, port) = self.split_server();
+        // An IPv6 address has both brackets or none.
+        if host.is_empty() || host.starts_with('[') != host.ends_with(']') {
+            return None;
+        }
+        port.map_or(self.default_port(), |port| port.parse().ok())
     }
 
     /// Returns the host and the port. If the address has another form, returns all that follows the scheme.
     pub(crate) fn server(&self) -> (&str, Option<u16>) {
-        match self.authority().ok().and_then(|authority| authority.rsplit_once(':')) {
-            Some((_, port)) => (self.host(), port.parse().ok()),
-            None => (self.rest(), None),
-        }
+        self.port().map_or((self.rest(), None), |port| (self.host(), Some(port)))
     }
 
-    /// Returns the `host:port` after `://`, without the path. For transports over IP.
+    /// Returns `host:port`, with the default port of the scheme if the address has none.
+    ///
+    /// # Errors
+    /// [`TransportError::Address`] if there is no host, or no port from 0 to 65,535.
+    #[doc(hidden)]
+    pub fn authority_with_port(&self) -> Result<String, TransportError> {
+        let port = self.port().ok_or_else(|| self.has_no_port())?;
+        Ok(format!("{}:{port}", self.split_server().0))
+    }
+
+    /// Returns what follows the host and the port: the path, the query and the fragment.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn tail(&self) -> &str {
+        let rest = without_login(self.rest());
+        rest.find(SEPARATORS).and_then(|start| rest.get(start..)).unwrap_or_default()
+    }
+
+    /// Returns the `host:port` after `://`, without the path and the query. For transports over IP.
     ///
     /// # Errors
     /// [`TransportError::Address`] if there is no host, or no port from 0 to 65,535.
     pub fn authority(&self) -> Result<&str, TransportError> {
-        let authority = self.rest().split('/').next().unwrap_or_default();
-        let is_one = authority.rsplit_once(':').is_some_and(|(host, port)| {
-            // An IPv6 address has both brackets or none.
-            !host.is_empty() && host.starts_with('[') == host.ends_with(']') && port.parse::<u16>().is_ok()
-        });
-        if is_one { Ok(authority) } else { Err(self.is_not("host:port`, with a port from 0 to 65535")) }
+        if self.split_server().1.is_none() || self.port().is_none() {
+            return Err(self.has_no_port());
+        }
+        Ok(self.rest().strip_suffix(self.tail()).unwrap_or_default())
     }
 
     /// Returns the `host:port` after `://`, for transports whose addresses have no path.
@@ -105,21 +197,24 @@ impl Address {
     /// # Errors
     /// [`TransportError::Address`] if this address has no host and port.
     pub fn bound_to(&self, local: SocketAddr) -> Result<Self, TransportError> {
-        self.authority()?;
+        self.port().ok_or_else(|| self.has_no_port())?;
         let is_numeric = self.is_numeric() || self.host().contains(':') || local.ip().is_unspecified();
         let bound = if is_numeric { self.with_authority(local) } else { self.with_port(local.port()) };
         bound.map_err(|error| TransportError::Other(error.to_string()))
     }
 
     pub(crate) fn with_port(&self, port: u16) -> Result<Self, SystemError> {
-        let host = self.authority().ok().and_then(|authority| authority.rsplit_once(':')).map_or("", |(host, _)| host);
+        let (host, _) = self.split_server();
         self.with_authority(format_args!("{host}:{port}"))
     }
 
     /// Returns this address with another `host:port`. The scheme and the path stay.
     fn with_authority(&self, authority: impl fmt::Display) -> Result<Self, SystemError> {
-        let path = self.rest().find('/').and_then(|start| self.rest().get(start..)).unwrap_or_default();
-        format!("{}://{authority}{path}", self.scheme()).parse()
+        format!("{}://{authority}{}", self.scheme(), self.tail()).parse()
+    }
+
+    fn has_no_port(&self) -> TransportError {
+        self.is_not("host:port`, with a port from 0 to 65535")
     }
 
     /// Returns the error for an address of another form. `expected` follows the scheme, and has to close the quote
@@ -188,7 +283,6 @@ impl Address {
 
 /// Returns what follows the login in the text after a scheme.
 fn without_login(rest: &str) -> &str {
-    const SEPARATORS: [char; 3] = ['/', '?', '#'];
     let Some((before, after)) = rest.split_once('@') else { return rest };
     if let Some((authority, _)) = before.split_once(SEPARATORS) {
         // The `@` belongs to the path or the query, unless a password contains the separator, as in `anna:ses/ame@host`.
@@ -219,24 +313,23 @@ impl FromStr for Address {
     type Err = SystemError;
 
     fn from_str(text: &str) -> Result<Self, SystemError> {
-        let wrong = |why: &str| SystemError::BadAddress { address: without_secrets(text).into(), why: why.into() };
-        if text.is_empty() {
-            return Err(wrong("the address is empty; expected one such as `tcp://host:port`"));
+        let wrong = |why: &str| {
+            // A line break would not be seen in the message.
+            let shown = without_secrets(text).replace('\r', "\\r").replace('\n', "\\n");
+            SystemError::BadAddress { address: shown.into(), why: why.into() }
+        };
+        if let Some(stray) = stray_characters(text) {
+            return Err(wrong(&format!("it {stray}")));
         }
-        let (scheme, rest) = text
-            .split_once("://")
-            .ok_or_else(|| wrong("expected a scheme, `://` and the rest, as in `tcp://host:port`"))?;
-        let plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'+' | b'-' | b'.');
-        if scheme.is_empty() || !scheme.bytes().all(plain) {
-            return Err(wrong("a scheme is made of lower-case letters, digits, `+`, `-` and `.`"));
+        if text.ends_with(['"', '\'']) {
+            return Err(wrong("it has quotes"));
         }
-        if rest.is_empty() {
-            return Err(wrong("nothing follows `://`"));
+        if text.contains(char::is_control) {
+            return Err(wrong("it contains a line break, or another control character"));
         }
-        if text.len() > LENGTH_MAX {
-            return Err(wrong("it is longer than 256 bytes"));
-        }
-        Ok(Self { text: text.into(), scheme_length: scheme.len() })
+        let address = Self::unchecked(text).map_err(wrong)?;
+        address.check_server().map_err(|why| wrong(&why))?;
+        Ok(address)
     }
 }
 
@@ -373,7 +466,7 @@ mod tests {
             ("unix:///run/node@1.sock", "unix:///run/node@1.sock"),
             ("mem://?", "mem://?"),
         ] {
-            let parsed: Address = address.parse().unwrap();
+            let parsed = Address::unchecked(address).unwrap();
             assert_eq!(parsed.shown(), shown);
             assert_eq!(parsed.hide_in(&format!("{parsed} is down")), format!("{shown} is down"));
             assert!(!parsed.shown_server().0.contains("ses"), "{address}");
@@ -423,6 +516,10 @@ mod tests {
         for (address, server) in [
             ("tcp://127.0.0.1:5301", ("127.0.0.1", Some(5301))),
             ("ws://[::1]:80/path", ("::1", Some(80))),
+            ("wss://shop.example/actors", ("shop.example", Some(443))),
+            ("ws://[::1]", ("::1", Some(80))),
+            ("ws://host:81?next=a/b:1", ("host", Some(81))),
+            ("ws://anna:sesame@host#a", ("host", Some(80))),
             ("unix:///run/node.sock", ("/run/node.sock", None)),
             ("mem://a", ("a", None)),
         ] {
@@ -444,13 +541,38 @@ mod tests {
             ("tcp://[::1:80", None, false),
             ("ws:///a:80", None, true),
         ] {
-            let address: Address = address.parse().unwrap();
+            let address = Address::unchecked(address).unwrap();
             assert_eq!(address.authority().ok(), authority, "{address}");
             assert_eq!(address.host_and_port().ok(), authority.filter(|_| !has_path), "{address}");
         }
-        let wrong: Address = "tcp://host".parse().unwrap();
+        let wrong = Address::unchecked("tcp://host").unwrap();
         let said = wrong.authority().unwrap_err().to_string();
         assert!(said.ends_with("expected `tcp://host:port`, with a port from 0 to 65535"), "{said}");
+    }
+
+    #[test]
+    fn an_address_that_cannot_be_dialed_is_refused_with_its_fault() {
+        for (text, fault) in [
+            ("tcp://10.0.0.1:5301\r", "`tcp://10.0.0.1:5301\\r`"),
+            ("mem://a\n", "ends with a line break"),
+            ("unix:///run/a.sock ", "white space"),
+            ("\u{feff}tcp://a:1", "byte order mark"),
+            ("\"tcp://a:1\"", "quotes"),
+            ("ws://a:1/actors'", "quotes"),
+            ("nats://a:1/b\nnats://a:1/c", "line break"),
+            ("tcp://a", "`tcp://host:port`"),
+            ("tls://a:65536", "`tls://host:port`"),
+            ("quic://a:1/path", "nothing behind it"),
+            ("tcp://anna@a:1", "`tcp://host:port`"),
+            ("tcp://a:1,tcp://b:2", "`tcp://host:port`"),
+            ("tcp://$(POD_IP):1", "neither a host name"),
+            ("ws://a:b/", "`ws://host:port/path`"),
+            ("ws://a:1/b c", "without spaces"),
+            ("wss:///actors", "`wss://host:port/path`"),
+        ] {
+            let error = text.parse::<Address>().unwrap_err().to_string();
+            assert!(error.contains(fault), "{text:?}: {error}");
+        }
     }
 
     #[test]

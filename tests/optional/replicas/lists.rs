@@ -143,3 +143,14 @@ async fn with_random_changes_each_call_runs_once_on_a_server_of_the_list() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_malformed_address_is_refused_and_the_list_stays() {
+    let fleet = Fleet::of(1).await;
+    let servers = Servers::new(ADDRESSES[0]).unwrap();
+    let clerk: ActorRef<Clerk> = fleet.switch.client().await.replicas(&servers, "clerk").unwrap();
+    for address in [&*format!("{}\r", ADDRESSES[1]), "tcp://10.0.0.1:5301\r", "tcp://10.0.0.1", "tcp://a:1 tcp://b:1"] {
+        assert!(matches!(servers.set([address]), Err(SystemError::BadAddress { .. })), "{address:?}");
+    }
+    assert_eq!(used(&fleet, &clerk).await, [true, false, false, false]);
+}

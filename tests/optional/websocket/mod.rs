@@ -8,3 +8,4 @@ mod logins;
 mod pages;
 mod siege;
 mod strangers;
+mod urls;

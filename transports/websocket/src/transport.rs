@@ -6,6 +6,7 @@ use actor_transport::{
     __private::{Carries, Opening, TlsProxy},
     Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any,
 };
+use actor_wire::input::without_secrets;
 use async_trait::async_trait;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio_tungstenite::client_async_with_config;
@@ -106,7 +107,7 @@ impl Transport for WebSocketTransport {
 
     /// Listens on `host:port`. The path only becomes part of the node's address: clients can request any path.
     async fn listen(&self, address: &Address) -> Result<Box<dyn Listener>, TransportError> {
-        let authority = address.authority()?;
+        let authority = address.authority_with_port()?;
         self.security.can_listen()?;
         let listener = TcpListener::bind(authority).await?;
         let address = address.bound_to(listener.local_addr()?)?;
@@ -118,17 +119,15 @@ impl Transport for WebSocketTransport {
     }
 
     async fn sockets_of(&self, address: &Address) -> Result<Vec<SocketAddr>, TransportError> {
-        Ok(lookup_host(address.authority()?).await?.collect())
+        Ok(lookup_host(address.authority_with_port()?).await?.collect())
     }
 
     async fn connect_to(&self, address: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
         let stream = TcpStream::connect(target.socket()).await?;
         stream.set_nodelay(true)?;
         let remote = stream.peer_addr()?.ip().to_string();
-        let (stream, proven) = self.security.connect(address.authority()?, target, stream).await?;
-        // The WebSocket request is the same with and without TLS.
-        let request = format!("ws://{}", address.rest());
-        let upgraded = client_async_with_config(request, stream, Some(config())).await;
+        let (stream, proven) = self.security.connect(&address.authority_with_port()?, target, stream).await?;
+        let upgraded = client_async_with_config(request_url(address)?, stream, Some(config())).await;
         let (stream, _) = upgraded.map_err(|error| self.security.upgrade_error(error))?;
         let carries = Carries { tls_proxy: self.tls_proxy(), ..CARRIES };
         Ok(carries.established(remote, split(stream), proven))
@@ -145,6 +144,17 @@ impl Transport for WebSocketTransport {
             Security::Tls(tls) => tls.names(),
         }
     }
+}
+
+/// Returns the URL for the WebSocket request, which is the same with and without TLS. It needs a path.
+fn request_url(address: &Address) -> Result<String, TransportError> {
+    let tail = address.tail();
+    let server = address.rest().strip_suffix(tail).unwrap_or_default();
+    if server.contains('@') {
+        let why = "only a browser sends the login of a URL; put a token into its query".into();
+        return Err(TransportError::Address { address: without_secrets(address.as_str()), why });
+    }
+    Ok(format!("ws://{server}/{}", tail.strip_prefix('/').unwrap_or(tail)))
 }
 
 #[cfg(feature = "tls")]

@@ -6,10 +6,6 @@ use actor_wire::input::{is_key_material, without_secrets};
 
 use crate::Address;
 
-/// The built-in schemes whose addresses are a host and a port, and those that may have a path, too.
-const WITH_PORT: [&str; 3] = ["tcp", "tls", "quic"];
-const WITH_PATH: [&str; 2] = ["ws", "wss"];
-
 /// Removes the brackets around an IPv4 address. So one manifest can write `[$(POD_IP)]` for both IPv4 and IPv6.
 fn unbracket_ipv4(address: &str) -> String {
     let parts = address.split_once("://[").and_then(|(scheme, rest)| Some((scheme, rest.split_once(']')?)));
@@ -21,33 +17,16 @@ fn unbracket_ipv4(address: &str) -> String {
     }
 }
 
-/// Parses an address. For the built-in schemes, it also checks the host and the port.
+/// Parses an address, whose scheme may have capital letters.
 pub(super) fn address(text: &str) -> Result<Address, String> {
     let lower = text.split_once("://").map(|(scheme, rest)| format!("{}://{rest}", scheme.to_ascii_lowercase()));
     let normalized = unbracket_ipv4(lower.as_deref().unwrap_or(text));
-    let address: Address = normalized.parse().map_err(|error| format!("{error}"))?;
-    let authority = match address.scheme() {
-        scheme if WITH_PORT.contains(&scheme) => address.host_and_port(),
-        scheme if WITH_PATH.contains(&scheme) => address.authority(),
-        _ => return Ok(address),
-    };
-    authority.map_err(|error| error.to_string())?;
-    // Finds a reference such as `$(POD_IP)` that was not replaced, or was replaced with nothing.
-    let host = address.host();
-    let is_name = !host.is_empty()
-        && !host.starts_with('.')
-        && !host.contains("..")
-        && host.chars().all(|letter| letter.is_ascii_alphanumeric() || "-._".contains(letter));
-    let is_ip = host.split('%').next().is_some_and(|ip| ip.parse::<IpAddr>().is_ok());
-    if !is_name && !is_ip {
-        let (shown, _) = address.shown_server();
-        return Err(format!("`{}` is neither a host name nor an IP address", shown.escape_debug()));
-    }
-    if text.contains(char::is_whitespace) {
+    // A file's name may have spaces.
+    if text.contains(char::is_whitespace) && !normalized.starts_with("unix://") {
         let shown = without_secrets(text);
         return Err(format!("`{}` contains a space; separate addresses with commas", shown.escape_debug()));
     }
-    Ok(address)
+    normalized.parse().map_err(|error| format!("{error}"))
 }
 
 pub(super) fn ip_address(text: &str) -> Result<IpAddr, String> {

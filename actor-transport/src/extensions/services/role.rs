@@ -124,7 +124,8 @@ impl Role {
         // One more, for the mark.
         let count_max = if kind == RoleKind::Replicas { SERVERS_MAX + 1 } else { ADDRESSES_MAX };
         let addresses = addresses.split_terminator('\0').take(count_max);
-        let addresses: Vec<Address> = addresses.map(|address| address.parse().ok()).collect::<Option<_>>()?;
+        let addresses: Vec<Address> =
+            addresses.map(|address| Address::unchecked(address).ok()).collect::<Option<_>>()?;
         if kind.id_for(&addresses, name) == *id { Some((addresses, name)) } else { None }
     }
 

@@ -20,7 +20,7 @@ impl Advertised {
             if address.is_unspecified() {
                 return Err(wrong("other nodes cannot connect to it; advertise a host name or an IP address"));
             }
-            if listener.authority().is_ok() && address.authority().is_err() {
+            if listener.server().1.is_some() && address.server().1.is_none() {
                 return Err(wrong("expected `host:port` after the scheme, with a port from 0 to 65535"));
             }
         }
