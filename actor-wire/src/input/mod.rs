@@ -10,8 +10,12 @@ mod key;
 mod kind;
 #[cfg(feature = "pem")]
 pub mod pem;
+mod spelling;
 mod text;
 
 #[cfg(feature = "encodings")]
 pub use self::encoding::{decode, decode_lossy};
-pub use self::text::{is_key_material, shown_path, stray_characters, trim, unquote, without_secrets};
+pub use self::{
+    spelling::misspelling,
+    text::{is_key_material, shown_path, stray_characters, trim, unquote, without_secrets},
+};

@@ -1,6 +1,5 @@
 //! Environment variables, as an env file leaves them.
 
-use actor_testkit::{CapturedLog, in_own_process};
 use actor_transport::Node;
 use tempfile::TempDir;
 use transport_security::DevelopmentCa;
@@ -56,24 +55,29 @@ async fn quotes_and_white_space_around_a_setting_are_removed() {
 }
 
 #[test]
-fn names_keep_their_quotes_with_a_warning() {
-    in_own_process(|| {
-        let log = CapturedLog::start();
-        tokio::runtime::Runtime::new().unwrap().block_on(async {
-            for name in ["\"shop\"", "'shop'"] {
-                assert_eq!(start_with("SHOP_NAME", name).await.name(), name);
-                assert!(has_label(&start_with("SHOP_LABELS", &format!("zone={name}")).await, "zone", name));
-                let server = start_with("SHOP_CLUSTER_NAME", name).await;
-                let client = Node::builder().cluster_name(name).start().await.unwrap();
-                client.connect(server.address()).await.unwrap();
-            }
-            start_with("\u{feff}SHOP_NAME", "shop").await;
-        });
-        for variable in ["SHOP_NAME", "SHOP_LABELS", "SHOP_CLUSTER_NAME"] {
-            assert_eq!(log.lines(&["WARN", variable, "quotes"]).len(), 2, "{variable}");
-        }
-        assert_eq!(log.lines(&["WARN", "SHOP_NAME", "byte order mark"]).len(), 1);
-    });
+fn stray_quotes_and_byte_order_marks_are_refused() {
+    let refusal = |name: &str, value: &str| {
+        let variables = [("SHOP_LISTEN", "tcp://127.0.0.1:0"), (name, value)];
+        Node::builder().from_vars("SHOP", variables).unwrap_err().to_string()
+    };
+    for name in ["\"shop\"", "'shop'", "shop\"", "“shop”", "\"shop\" # the name"] {
+        assert!(refusal("SHOP_NAME", name).starts_with("SHOP_NAME: a value has quotes"), "{name}");
+        assert!(refusal("SHOP_CLUSTER_NAME", name).starts_with("SHOP_CLUSTER_NAME: a value has quotes"), "{name}");
+        assert!(
+            refusal("SHOP_LABELS", &format!("zone={name}")).starts_with("SHOP_LABELS: a value has quotes"),
+            "{name}"
+        );
+    }
+    for (name, value) in
+        [("SHOP_SECRET_FILE", "\"secret"), ("SHOP_TRUST", "all'"), ("SHOP_JOIN", "tcp://a:1,mem://b\"")]
+    {
+        assert!(refusal(name, value).starts_with(&format!("{name}: a value has quotes")), "{name}");
+    }
+    assert!(refusal("SHOP_CLUSTER_NAME", "\u{feff}shop").contains("byte order mark"));
+    for mark in ["\u{feff}", "ï»¿"] {
+        let error = refusal(&format!("{mark}SHOP_SECRET_FILE"), "secret");
+        assert!(error.starts_with("SHOP_SECRET_FILE: its name begins with a byte order mark"), "{error}");
+    }
 }
 
 #[tokio::test]

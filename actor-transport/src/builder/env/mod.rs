@@ -7,7 +7,7 @@ mod variables;
 use std::{ffi::OsString, sync::Arc};
 
 use actor_core::SystemError;
-use actor_wire::{input::stray_characters, runtime::IN_PAGE};
+use actor_wire::runtime::IN_PAGE;
 
 use self::variables::{Variable, Variables};
 use super::NodeBuilder;
@@ -54,8 +54,9 @@ impl NodeBuilder {
     /// Lists are separated by commas. Spaces around values and the letter case of keywords do not matter. Renewed
     /// certificate files apply from the next connection on.
     ///
-    /// Quotes around a value or an item of a list are removed, because `docker run --env-file` leaves them in place. Those
-    /// of `NAME`, of `CLUSTER_NAME` and within a label, as in `zone="a"`, stay part of the value, with a warning.
+    /// A pair of quotes around a value or an item of a list is removed, because `docker run --env-file` leaves it in place.
+    /// Any other quotes at the ends of a value are an error. So are those of `NAME`, of `CLUSTER_NAME` and within a label, as
+    /// in `zone="a"`, because other nodes compare these values.
     ///
     /// A variable replaces what the builder has, so set defaults and your own transports before this call. With the
     /// feature `cluster`, a node that has `LISTEN`, trust and no contacts is the first member of its cluster, unless it
@@ -115,10 +116,7 @@ impl NodeBuilder {
         let transports = Transports::new(self.transports.clone());
         if let Some(name) = variables.text(Variable::Name) {
             let checked = transports.name_in_certificates(name.into(), &[]);
-            checked.map_err(|error| match stray_characters(name) {
-                Some(stray) => variables.error(Variable::Name, format!("{error} (the name {stray})")),
-                None => variables.error(Variable::Name, error),
-            })?;
+            checked.map_err(|error| variables.error(Variable::Name, error))?;
         }
         self.read_addresses(variables, &transports)?;
         Ok(self)
@@ -138,8 +136,8 @@ impl NodeBuilder {
         }
         if let Some(labels) = variables.list(Variable::Labels, values::label)? {
             for (key, value) in &labels {
-                variables.warn_of_stray_characters(Variable::Labels, key);
-                variables.warn_of_stray_characters(Variable::Labels, value);
+                variables.refuse_stray_characters(Variable::Labels, key)?;
+                variables.refuse_stray_characters(Variable::Labels, value)?;
             }
             self.joining.labels.extend(labels);
             self.joining.check_labels().map_err(|error| variables.error(Variable::Labels, error))?;

@@ -3,7 +3,10 @@
 use std::{ffi::OsString, fmt::Display, path::Path};
 
 use actor_core::SystemError;
-use actor_wire::input::{is_key_material, stray_characters, trim, unquote};
+use actor_wire::input::{is_key_material, misspelling, stray_characters, unquote};
+
+/// The quotes of shells, and those that word processors make of them.
+const QUOTES: [char; 7] = ['"', '\'', '“', '”', '„', '‘', '’'];
 
 /// An environment variable that is missing, misspelt or malformed: see [`from_env`](crate::NodeBuilder::from_env).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -94,9 +97,12 @@ impl Variables {
             variables.values.push((variable, value.into()));
         }
         for (name, value) in others {
-            if name.starts_with('\u{feff}') && trim(&name).starts_with(variables.prefix.as_str()) {
-                let variable = trim(&name);
-                tracing::warn!(variable, "a variable is ignored, because its name begins with a byte order mark");
+            // A file's byte order mark ends up before its first name, perhaps as the letters of another encoding.
+            let unmarked = name.trim_start_matches(|letter: char| !letter.is_ascii());
+            let is_marked = name.starts_with('\u{feff}') || unmarked != name && !variables.prefix.is_empty();
+            if is_marked && unmarked.starts_with(variables.prefix.as_str()) {
+                let why = "its name begins with a byte order mark; save the file as UTF-8 without one".into();
+                return Err(EnvError { variable: unmarked.escape_debug().to_string(), why });
             }
             if let Some(meant) = variables.meant_by(&name, value.trim()) {
                 let why = format!("there is no such setting; did you mean {}?", variables.name(meant));
@@ -108,10 +114,10 @@ impl Variables {
 
     /// Removes what an env file has left around a value.
     fn clean<'a>(&self, variable: Variable, value: &'a str) -> Result<&'a str, EnvError> {
-        // Other nodes compare names, so a changed one would split a cluster during an upgrade.
+        // Other nodes compare names. One that has quotes on some nodes and loses them on others would split a cluster.
         if matches!(variable, Variable::Name | Variable::ClusterName) {
             let name = value.trim();
-            self.warn_of_stray_characters(variable, name);
+            self.refuse_stray_characters(variable, name)?;
             return Ok(name);
         }
         let value = unquote(value);
@@ -121,13 +127,22 @@ impl Variables {
                 self.error(variable, "found PEM text or a key, where the path of a file or a setting is expected")
             );
         }
+        for item in items(value) {
+            self.refuse_stray_characters(variable, item)?;
+        }
         Ok(value)
     }
 
-    pub(super) fn warn_of_stray_characters(&self, variable: Variable, value: &str) {
-        if let Some(stray) = stray_characters(value) {
-            tracing::warn!("{}: a value {stray}, and is used as it is", self.name(variable));
+    /// Fails if a value has kept quotes or a byte order mark from its file.
+    pub(super) fn refuse_stray_characters(&self, variable: Variable, value: &str) -> Result<(), EnvError> {
+        let has_quotes = value.starts_with(QUOTES) || value.ends_with(QUOTES);
+        let stray = if has_quotes { Some("has quotes") } else { stray_characters(value) };
+        let Some(stray) = stray else { return Ok(()) };
+        let mut why = format!("a value {stray}; write it plainly");
+        if matches!(variable, Variable::Name | Variable::ClusterName | Variable::Labels) {
+            why.push_str(", or set it in the program if running nodes have it in this form");
         }
+        Err(self.error(variable, why))
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -160,8 +175,7 @@ impl Variables {
         parse: impl Fn(&str) -> Result<T, String>,
     ) -> Result<Option<Vec<T>>, EnvError> {
         self.one(variable, |text| {
-            let items = text.split([',', '\n']).map(unquote).filter(|item| !item.is_empty());
-            let items = items.map(&parse).collect::<Result<Vec<_>, _>>()?;
+            let items = items(text).map(&parse).collect::<Result<Vec<_>, _>>()?;
             if items.is_empty() && !text.is_empty() { Err("the list is empty".into()) } else { Ok(items) }
         })
     }
@@ -184,13 +198,8 @@ impl Variables {
         if name.is_empty() || name.split('_').any(|word| matches!(word, "PORT" | "SERVICE")) {
             return None;
         }
-        let edits_to = |known: &str| {
-            // A short name must keep its first letter: `GAME` and `COIN` are no misspellings of `NAME` and `JOIN`.
-            let may_differ = known.len() > 4 || name.as_bytes().first() == known.as_bytes().first();
-            let edits_max = if known.len() < 8 { 1 } else { 2 };
-            (0..=edits_max).find(|edits| may_differ && is_within(name.as_bytes(), known.as_bytes(), *edits))
-        };
-        let closest = NAMES.into_iter().filter_map(|(variable, known)| Some((edits_to(known)?, variable))).min();
+        let closest =
+            NAMES.into_iter().filter_map(|(variable, known)| Some((misspelling(name, known)?, variable))).min();
         // A longer or shorter name, such as `TLS_CA_FILE`, counts if the real variable is not set and the value would
         // fit it.
         let stands_in = |(variable, known): &(Variable, &str)| {
@@ -216,14 +225,7 @@ impl Variables {
     }
 }
 
-/// Returns `true` if at most `edits` letters have to be added, removed, replaced or swapped to turn one name into the
-/// other.
-fn is_within(one: &[u8], other: &[u8], edits: usize) -> bool {
-    let same = one.iter().zip(other).take_while(|(one, other)| one == other).count();
-    let one = one.split_at(same).1;
-    let other = other.split_at(same).1;
-    let Some(edits) = edits.checked_sub(1) else { return one == other };
-    let skipping = |here, there| one.get(here..).zip(other.get(there..)).is_some_and(|(a, b)| is_within(a, b, edits));
-    let is_swap = matches!((one, other), ([a, b, ..], [c, d, ..]) if a == d && b == c);
-    one == other || skipping(1, 0) || skipping(0, 1) || skipping(1, 1) || is_swap && skipping(2, 2)
+/// Returns the items of a list, which commas or line breaks separate.
+fn items(list: &str) -> impl Iterator<Item = &str> {
+    list.split([',', '\n']).map(unquote).filter(|item| !item.is_empty())
 }
