@@ -21,8 +21,10 @@ where
 }
 
 fn from_json<T: DeserializeOwned + Serialize + 'static>(value: &Value) -> Result<T, String> {
-    let parameters = [JsonParameter { name: "v", is_optional: false, is_cursor: false, with_bytes: None }];
-    let mut pieces = arguments(&parameters, json!({ "v": value }).to_string().as_bytes(), None, None)?.into();
+    let parameters = [JsonParameter { name: "v", is_optional: false, is_cursor: false, layout: None }];
+    let mut pieces =
+        arguments(&parameters, json!({ "v": value }).to_string().as_bytes(), None, None, &|| DecodeContext::new(()))?
+            .into();
     Postcard::decode(&mut pieces, &DecodeContext::new(()).with_json(Some(&FORMS))).map_err(|error| error.to_string())
 }
 

@@ -107,7 +107,7 @@ impl Endpoint {
                 name: parameter.name,
                 is_optional: is_optional(json) || is_optional(compact),
                 is_cursor: follows && is_cursor(json, 0),
-                with_bytes: if hidden.has_bytes() { Some(Layout::new(json, 0).with_hidden(hidden)) } else { None },
+                layout: Layout::of_parameter(json, hidden),
             })
             .collect();
 

@@ -1,5 +1,6 @@
 //! Serves HTTP with JSON.
 
+use actor_core::DecodeContext;
 use std::{borrow::Cow, collections::BTreeSet, io::Read as _, pin::pin, sync::Arc};
 
 use actor_transport::{Encoded, EncodedItems, NamedActor};
@@ -254,7 +255,8 @@ async fn answer(
     };
     let query = if is_get { None } else { head.uri.query() };
     let seen = head.headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()));
-    let arguments = json::arguments(&endpoint.parameters, &body, query, seen.as_deref()).map_err(invalid)?;
+    let context = || DecodeContext::new(shared.node.clone()).with_json(Some(&json::FORMS));
+    let arguments = json::arguments(&endpoint.parameters, &body, query, seen.as_deref(), &context).map_err(invalid)?;
     // Free the body now, because the call may take long.
     drop(body);
 

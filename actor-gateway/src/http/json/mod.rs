@@ -1,14 +1,17 @@
 //! JSON text and its [`Piece`](actor_core::__json::Piece)s, which the serde impls of a method's types read and write.
 
+mod layout;
 mod read;
+mod unknown_fields;
 mod write;
 
-use actor_core::__json::JsonForms;
+use actor_core::{__json::JsonForms, DecodeContext};
 use actor_transport::__private::{GatewayForms, decode_base64, inventory};
 
 pub(crate) use self::{
+    layout::Layout,
     read::{JsonParameter, arguments, first_text},
-    write::{Layout, Style},
+    write::Style,
 };
 
 pub(crate) static FORMS: JsonForms = JsonForms { bytes: decode_base64, text };
@@ -31,6 +34,6 @@ pub fn fuzz(data: &[u8]) {
     if let Ok(expected) = parse(data) {
         assert_eq!(printed.map(|text| parse(text.as_bytes()).ok()), Ok(Some(expected)));
     }
-    let parameter = JsonParameter { name: "name", is_optional: true, is_cursor: false, with_bytes: None };
-    drop(arguments(&[parameter], data, std::str::from_utf8(data).ok(), None));
+    let parameter = JsonParameter { name: "name", is_optional: true, is_cursor: false, layout: None };
+    drop(arguments(&[parameter], data, std::str::from_utf8(data).ok(), None, &|| DecodeContext::new(())));
 }

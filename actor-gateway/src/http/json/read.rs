@@ -2,10 +2,14 @@
 
 use std::borrow::Cow;
 
-use actor_core::__json::Piece;
+use actor_core::{__json::Piece, DecodeContext};
+use actor_wire::input::misspelling;
 use serde::{Deserialize, de::IgnoredAny};
 
-use super::write::Layout;
+use super::{
+    layout::Layout,
+    unknown_fields::{self, Suspect},
+};
 
 /// Arrays and objects may be nested this deep, as in serde_json.
 const DEPTH_MAX: usize = 128;
@@ -17,8 +21,8 @@ pub(crate) struct JsonParameter {
     pub(crate) is_optional: bool,
     /// `true` if the method follows a log from here. Without a value, that is its start.
     pub(crate) is_cursor: bool,
-    /// Set if the type has bytes inside a tagged enum or a flattened struct.
-    pub(crate) with_bytes: Option<Layout>,
+    /// Set if the type has fields.
+    pub(crate) layout: Option<Layout>,
 }
 
 impl JsonParameter {
@@ -29,12 +33,14 @@ impl JsonParameter {
 
 /// Returns the name and the pieces of each argument, in the order of the parameters.
 ///
-/// `resumed` is the cursor that a client has reached. It replaces the one of its first request.
+/// `resumed` is the cursor that a client has reached. It replaces the one of its first request. `context` makes a
+/// context in which an argument can be decoded.
 pub(crate) fn arguments(
     parameters: &[JsonParameter],
     body: &[u8],
     query: Option<&str>,
     resumed: Option<&str>,
+    context: &dyn Fn() -> DecodeContext,
 ) -> Result<Vec<u8>, String> {
     const EXPECTED: &str = "expected a JSON object with the parameters";
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
@@ -54,8 +60,16 @@ pub(crate) fn arguments(
             None => others.push(name),
         }
     }
+    if !others.is_empty() {
+        let absent = parameters.iter().zip(&values).filter(|(_, value)| value.is_none());
+        let absent: Vec<_> = absent.map(|(parameter, _)| parameter.name).collect();
+        if let Some(suspect) = Suspect::find(&others, &absent, absent.len() < parameters.len()) {
+            return Err(suspect.describe("", "parameter", &absent));
+        }
+    }
     let mut arguments = Vec::with_capacity(pieces.len());
     for (parameter, value) in parameters.iter().zip(values) {
+        let start = arguments.len();
         Piece::Text(parameter.name).put(&mut arguments);
         if parameter.is_cursor
             && let Some(cursor) = resumed
@@ -63,13 +77,16 @@ pub(crate) fn arguments(
             Piece::Text(cursor).put(&mut arguments);
             continue;
         }
-        match (value, &parameter.with_bytes) {
-            (Some(value), Some(layout)) => {
+        match (value, &parameter.layout) {
+            (Some(value), Some(layout)) if layout.has_hidden_bytes() => {
                 let json = layout.print_argument(value).map_err(|why| format!("`{}`: {why}", parameter.name))?;
                 arguments.extend(self::pieces(json.as_bytes())?);
             }
-            (Some(value), None) => arguments.extend_from_slice(value),
-            (None, _) => absent(parameter, &others, query)?.put(&mut arguments),
+            (Some(value), _) => arguments.extend_from_slice(value),
+            (None, _) => absent(parameter, query)?.put(&mut arguments),
+        }
+        if let Some(layout) = &parameter.layout {
+            unknown_fields::check(layout, &arguments[start..], context)?;
         }
     }
     Ok(arguments)
@@ -77,19 +94,12 @@ pub(crate) fn arguments(
 
 /// Returns the default of a parameter that is not in the body.
 ///
-/// Fails if it has none, or if the client has sent the parameter in another spelling or in the query.
-fn absent(parameter: &JsonParameter, other_fields: &[&str], query: Option<&str>) -> Result<Piece<'static>, String> {
-    fn letters(name: &str) -> impl Iterator<Item = char> {
-        name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase)
-    }
+/// Fails if it has none, or if the client has sent the parameter in the query.
+fn absent(parameter: &JsonParameter, query: Option<&str>) -> Result<Piece<'static>, String> {
     let name = parameter.name;
-    let is_meant = |other: &str| letters(other).eq(letters(name));
-    if let Some(other) = other_fields.iter().find(|other| is_meant(other)) {
-        return Err(format!("`{other:.64}`: the parameter is spelled `{name}`"));
-    }
     let keys = query.unwrap_or_default().split('&').filter_map(|pair| pair.split('=').next());
     let mut keys = keys.map(|key| percent_encoding::percent_decode_str(key).decode_utf8_lossy());
-    if let Some(key) = keys.find(|key| !key.is_empty() && is_meant(key)) {
+    if let Some(key) = keys.find(|key| !key.is_empty() && misspelling(key, name) == Some(0)) {
         return Err(format!("`{key:.64}`: the query is not read; send `{name}` in the JSON body"));
     }
     match parameter {

@@ -1,17 +1,16 @@
 //! Prints results, errors and the items of streams as JSON.
 //!
-//! The input is a series of *pieces*: values without parts, and the beginnings and ends of those with parts. A `Shape`
-//! describes a type of the schema. A `Form` describes a type that hides its structure, such as a tagged enum.
+//! The input is a series of *pieces*: values without parts, and the beginnings and ends of those with parts.
 
-use std::{fmt::Display, sync::Arc};
+use std::fmt::Display;
 
-use actor_core::{__json::Piece, Schema, Shape};
+use actor_core::{__json::Piece, Shape};
 use actor_transport::__private::decode_base64;
-use actor_wire::assumptions::type_names;
 use base64::{display::Base64Display, engine::general_purpose::STANDARD};
 use serde::Serialize;
 
-use crate::http::hidden::{Case, Form, Hidden};
+use super::layout::{Layout, Position, case_of};
+use crate::http::hidden::Form;
 
 /// Arrays and objects may be nested this deep.
 const DEPTH_MAX: usize = 512;
@@ -27,44 +26,7 @@ pub(crate) struct Style {
 /// JavaScript's numbers hold the integers below this one exactly.
 const EXACT_MAX: u128 = 1 << 53;
 
-/// What the printer has to know of a type beyond the pieces of its values. For most types, it is empty.
-#[derive(Default)]
-pub(crate) struct Layout {
-    /// The type, and the node of the values.
-    root: Option<(Schema, u32)>,
-    hidden: Option<Arc<Hidden>>,
-    /// The nodes of maps and sets whose order means nothing.
-    unordered: Vec<u32>,
-}
-
-/// Where in its type a value is.
-#[derive(Clone, Copy, PartialEq)]
-enum Position {
-    At(u32),
-    Unknown,
-    /// Inside a type without a fixed structure. serde reads those from a buffer, so they could not read base64 or numbers
-    /// as text again.
-    Buffered,
-    /// Inside such a type, at a form that was found out.
-    Hidden(usize),
-}
-
 impl Layout {
-    /// Returns the layout of the values at the node `root`.
-    pub(crate) fn new(schema: &Schema, root: u32) -> Self {
-        let nodes = 0..schema.shapes().len() as u32;
-        let unordered: Vec<_> = nodes.filter(|node| is_unordered(schema, *node)).collect();
-        let is_unclear = |shape: &Shape| matches!(shape, Shape::Opaque(_) | Shape::Map(..));
-        let matters = !unordered.is_empty() || schema.shapes().iter().any(is_unclear);
-        let root = if matters { Some((schema.clone(), root)) } else { None };
-        Self { root, hidden: None, unordered }
-    }
-
-    /// Adds the forms of the types that hide their structure from the schema.
-    pub(crate) fn with_hidden(self, hidden: &Arc<Hidden>) -> Self {
-        Self { hidden: Some(hidden.clone()), ..self }
-    }
-
     /// Returns the JSON of one value, on one line.
     pub(crate) fn print(&self, pieces: &[u8], style: Style) -> Result<String, String> {
         Printer { style, ..Printer::new(self, pieces) }.print(self.start())
@@ -90,20 +52,6 @@ impl Layout {
     /// Returns the JSON of an argument, with numbers in place of the base64 that serde's buffer would take for the bytes.
     pub(crate) fn print_argument(&self, pieces: &[u8]) -> Result<String, String> {
         Printer { is_argument: true, ..Printer::new(self, pieces) }.print(self.start())
-    }
-
-    fn start(&self) -> Position {
-        self.root.as_ref().map_or(Position::Unknown, |(_, at)| Position::At(*at))
-    }
-}
-
-/// Returns `true` for a hash set, and for a map that is not known to have an order. JSON promises none for objects.
-fn is_unordered(schema: &Schema, node: u32) -> bool {
-    let name = type_names::collection_of(schema.type_name(node).unwrap_or_default());
-    match schema.shape(node) {
-        Shape::Map(..) => !["BTree", "Index", "Linked"].iter().any(|start| name.starts_with(start)),
-        Shape::List(_) => name.ends_with("HashSet") && !name.starts_with("Linked"),
-        _ => false,
     }
 }
 
@@ -139,9 +87,9 @@ impl<'a> Printer<'a> {
         if depth > DEPTH_MAX {
             return Err("the value is nested too deeply");
         }
-        let position = self.resolve(position);
-        let (shape, inside) = self.shape(position);
-        let form = self.form(position);
+        let position = self.layout.resolve(position);
+        let (shape, inside) = self.layout.shape(position);
+        let form = self.layout.form(position);
         let sorts = self.sorts && matches!(position, Position::At(node) if self.layout.unordered.contains(&node));
         let is_buffered = inside == Position::Buffered;
         let has_texts = self.style.has_long_integers_as_text && !is_buffered;
@@ -221,8 +169,7 @@ impl<'a> Printer<'a> {
 
     /// Prints an object whose form was found out. Its tags say which fields it has.
     fn hidden_object(&mut self, form: &Form, depth: usize) -> Printed {
-        let case =
-            if let Form::Object(_, cases) = form { cases.iter().find(|case| has_tags(self.input, case)) } else { None };
+        let case = case_of(form, self.input);
         let value = |name: &str| match (case, form) {
             (Some(case), _) => {
                 case.fields.iter().find(|field| field.name == name).map(|field| field.form).or(case.rest)
@@ -245,7 +192,7 @@ impl<'a> Printer<'a> {
         };
         // An empty map has no keys to look at, so their type decides.
         let has_names = if Piece::is_end(self.input) && !self.is_argument {
-            !is_compound(self.shape(self.resolve(key)).0)
+            !is_compound(self.layout.shape(self.layout.resolve(key)).0)
         } else {
             has_names(self.input)
         };
@@ -304,43 +251,6 @@ impl<'a> Printer<'a> {
         Ok(())
     }
 
-    /// Returns the position of a value without the options and newtypes around it.
-    fn resolve(&self, mut position: Position) -> Position {
-        let Some((schema, _)) = &self.layout.root else { return position };
-        // A newtype may contain an option of itself.
-        for _ in 0..=schema.shapes().len() {
-            let hidden = |at| self.layout.hidden.as_ref()?.of_node(at);
-            position = match (position, self.form(position)) {
-                (Position::At(at), _) => match (hidden(at), schema.shape(at)) {
-                    (Some(form), _) => Position::Hidden(form),
-                    (_, Shape::Option(inner) | Shape::Newtype(_, inner)) => Position::At(*inner),
-                    (_, Shape::Opaque(_)) => Position::Buffered,
-                    _ => return position,
-                },
-                (_, Form::Nullable(inner)) => Position::Hidden(*inner),
-                _ => return position,
-            };
-        }
-        Position::Unknown
-    }
-
-    /// Returns the shape at a position, and the position of parts that the shape does not have.
-    fn shape(&self, position: Position) -> (&'a Shape, Position) {
-        match (&self.layout.root, position) {
-            (Some((schema, _)), Position::At(at)) => (schema.shape(at), Position::Unknown),
-            (_, Position::Hidden(_)) => (&Shape::Unit, Position::Buffered),
-            _ => (&Shape::Unit, position),
-        }
-    }
-
-    /// Returns the form that was found out for a position inside a hidden type, and `Form::Any` anywhere else.
-    fn form(&self, position: Position) -> &'a Form {
-        match (&self.layout.hidden, position) {
-            (Some(hidden), Position::Hidden(at)) => hidden.form(at),
-            _ => &Form::Any,
-        }
-    }
-
     /// Prints a float. JSON has no NaN or infinity, so these become texts, as in the JSON of Protocol Buffers. The
     /// generated client gets marked numbers instead.
     fn float(&mut self, number: impl Into<f64> + Serialize + Copy) {
@@ -364,21 +274,6 @@ impl<'a> Printer<'a> {
         // Writing these types to a vector cannot fail.
         let _ = serde_json::to_writer(&mut self.out, &value);
     }
-}
-
-/// Returns `true` if the entries at the front of `input` have the tags of a case.
-fn has_tags(input: &[u8], case: &Case) -> bool {
-    case.tags.iter().all(|(tag, variant)| {
-        let mut input = input;
-        while let Some(Piece::Text(name)) = Piece::take(&mut input)
-            && let Some(mut value) = Piece::take_value(&mut input)
-        {
-            if name == tag {
-                return Piece::take(&mut value) == Some(Piece::Text(variant));
-            }
-        }
-        false
-    })
 }
 
 /// Returns `true` if all keys of the entries at the front of `input` can be texts.

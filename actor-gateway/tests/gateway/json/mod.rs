@@ -1,6 +1,7 @@
 //! The JSON of the gateway is that of serde_json, and the OpenAPI document describes it.
 
 mod remote;
+mod unknown_fields;
 mod validate;
 mod zoo;
 

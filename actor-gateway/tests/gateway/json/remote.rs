@@ -145,7 +145,7 @@ async fn the_error_policies_of_both_nodes_apply() {
 
 #[tokio::test]
 async fn an_entity_does_so_for_a_gateway_outside_its_cluster() {
-    let there = start("there", |node| node.trust(|_| true).entities::<Office>(MemoryStore::new())).await;
+    let there = start("there", |node| node.trust(|_| true).entities::<Office>("Office", MemoryStore::new())).await;
     let here = start("here", |node| node.trust(|_| true)).await;
     here.connect(there.address()).await.unwrap();
     check(expose(&here, &here.entity("key")).await).await;
@@ -154,9 +154,12 @@ async fn an_entity_does_so_for_a_gateway_outside_its_cluster() {
 #[tokio::test]
 async fn an_entity_does_so_on_whichever_member_it_runs() {
     let store = MemoryStore::new();
-    let there = start("there", |node| node.trust(|_| true).entities::<Office>(store.clone()).join(None::<&str>)).await;
+    let there =
+        start("there", |node| node.trust(|_| true).entities::<Office>("Office", store.clone()).join(None::<&str>))
+            .await;
     let here =
-        start("here", |node| node.trust(|_| true).entities::<Office>(store.clone()).join([there.address()])).await;
+        start("here", |node| node.trust(|_| true).entities::<Office>("Office", store.clone()).join([there.address()]))
+            .await;
     for node in [&here, &there] {
         node.cluster().wait_until(|view| view.members().len() == 2, Duration::from_secs(60)).await.unwrap();
     }

@@ -1,0 +1,287 @@
+//! Refuses an unknown field of a request that was probably meant for a known one, which would get its default instead.
+//!
+//! Other unknown fields are ignored, so that a newer client can call an older server.
+
+use std::collections::HashSet;
+
+use actor_core::{__json::Piece, DecodeContext, Member, Shape};
+use actor_wire::{catch_panic, input::misspelling};
+
+use super::layout::{Layout, Position, case_of};
+use crate::http::hidden::{Case, Form};
+
+/// The number of times that one argument is decoded on trial, to find the aliases in types that hide their structure.
+const TRIALS_MAX: usize = 16;
+
+/// An unknown field that must not be ignored.
+pub(super) struct Suspect<'a> {
+    pub(super) name: &'a str,
+    /// The absent field whose name it resembles. `None` if the object has none of its own fields.
+    meant: Option<&'a str>,
+}
+
+impl<'a> Suspect<'a> {
+    /// Looks at the `unknown` fields of an object, which lacks the fields `absent`, and `has_own` ones or not.
+    pub(super) fn find(unknown: &[&'a str], absent: &[&'a str], has_own: bool) -> Option<Self> {
+        let misspelt = unknown.iter().find_map(|name| {
+            let (_, meant) = absent.iter().filter_map(|known| Some((misspelling(name, known)?, *known))).min()?;
+            Some(Self { name, meant: Some(meant) })
+        });
+        if misspelt.is_some() || has_own || absent.is_empty() {
+            return misspelt;
+        }
+        Some(Self { name: unknown.first()?, meant: None })
+    }
+
+    /// Returns the error. `path` leads to the object, and `member` is the word for its fields.
+    pub(super) fn describe(&self, path: &str, member: &str, absent: &[&str]) -> String {
+        let name = self.name;
+        match self.meant {
+            Some(meant) => format!("`{path}{name:.64}`: the {member} is spelled `{meant}`"),
+            None => format!("`{path}{name:.64}`: there is no such {member}; expected one of `{}`", absent.join("`, `")),
+        }
+    }
+}
+
+/// Checks all objects in an argument, which is given as its name and its pieces.
+pub(super) fn check(layout: &Layout, argument: &[u8], context: &dyn Fn() -> DecodeContext) -> Result<(), String> {
+    let mut input = argument;
+    let Some(Piece::Text(name)) = Piece::take(&mut input) else { return Ok(()) };
+    let mut check = Check {
+        layout,
+        argument,
+        context,
+        input,
+        path: vec![Step::Key(name)],
+        known: Vec::new(),
+        aliases: HashSet::new(),
+        trials: 0,
+    };
+    check.value(layout.start())
+}
+
+struct Check<'a> {
+    layout: &'a Layout,
+    argument: &'a [u8],
+    context: &'a dyn Fn() -> DecodeContext,
+    /// The rest of the argument.
+    input: &'a [u8],
+    path: Vec<Step<'a>>,
+    /// The known fields that the open objects have had so far, those of the innermost one last.
+    known: Vec<&'a str>,
+    /// The names that the forms lack, although the type reads them.
+    aliases: HashSet<(Position, &'a str)>,
+    trials: usize,
+}
+
+enum Step<'a> {
+    Key(&'a str),
+    Index(usize),
+}
+
+/// The fields that an object may have.
+#[derive(Clone, Copy)]
+enum Fields<'a> {
+    Struct(u32, &'a [Member]),
+    Hidden(&'a Case),
+}
+
+impl<'a> Check<'a> {
+    /// Takes the next value. The parser has limited its depth.
+    fn value(&mut self, position: Position) -> Result<(), String> {
+        let mut inside = self.input;
+        let first = Piece::take(&mut inside);
+        self.input = inside;
+        if !matches!(first, Some(Piece::List | Piece::Object)) {
+            return Ok(());
+        }
+        let position = self.layout.resolve(position);
+        let (shape, _) = self.layout.shape(position);
+        let form = self.layout.form(position);
+        if first == Some(Piece::List) {
+            return self.list(shape, form);
+        }
+        match (position, shape, case_of(form, inside)) {
+            (Position::At(node), Shape::Struct(_, fields), _) => self.object(position, Fields::Struct(node, fields)),
+            (_, _, Some(case)) => self.object(position, Fields::Hidden(case)),
+            _ => self.entries(shape, form),
+        }
+    }
+
+    fn list(&mut self, shape: &Shape, form: &Form) -> Result<(), String> {
+        let mut index = 0;
+        while !self.take_end() {
+            self.path.push(Step::Index(index));
+            match (shape, form) {
+                (Shape::List(element), _) => self.value(Position::At(*element))?,
+                (Shape::Tuple(parts), _) => {
+                    self.value(parts.get(index).copied().map_or(Position::Unknown, Position::At))?
+                }
+                // A map whose keys are not text is a list of pairs.
+                (Shape::Map(key, value), _) if self.take(Piece::List) => {
+                    self.list(&Shape::Tuple(vec![*key, *value]), &Form::Any)?;
+                }
+                (_, Form::List(element)) => self.value(Position::Hidden(*element))?,
+                (_, Form::Tuple(parts)) => {
+                    self.value(parts.get(index).copied().map_or(Position::Unknown, Position::Hidden))?;
+                }
+                _ => self.value(Position::Unknown)?,
+            }
+            self.path.pop();
+            index += 1;
+        }
+        Ok(())
+    }
+
+    /// Takes the entries of an object that has no fields: a map, or a variant with its content.
+    fn entries(&mut self, shape: &Shape, form: &Form) -> Result<(), String> {
+        while let Some(Piece::Text(key)) = Piece::take(&mut self.input) {
+            let value = match (shape, form) {
+                (Shape::Map(_, value), _) => Some(Position::At(*value)),
+                (Shape::Enum(_, variants), _) => member(variants, key).map(|variant| Position::At(variant.node())),
+                (_, Form::Map(value)) => Some(Position::Hidden(*value)),
+                (_, Form::Enum(variants)) => {
+                    variants.iter().find(|(name, _)| name == key).and_then(|(_, content)| content.map(Position::Hidden))
+                }
+                _ => None,
+            };
+            self.entry(key, value)?;
+        }
+        Ok(())
+    }
+
+    fn object(&mut self, position: Position, fields: Fields<'a>) -> Result<(), String> {
+        let outer = self.known.len();
+        // Each has the number of bytes that are left before and after its entry.
+        let mut unknown = Vec::new();
+        loop {
+            let before = self.input.len();
+            let Some(Piece::Text(name)) = Piece::take(&mut self.input) else { break };
+            let value = fields.position_of(name);
+            self.entry(name, value)?;
+            if value.is_some() || self.aliases.contains(&(position, name)) {
+                self.known.push(name);
+            } else if !fields.is_tag(name) {
+                unknown.push((name, before, self.input.len()));
+            }
+        }
+        if !unknown.is_empty() {
+            self.judge(position, fields, outer, unknown)?;
+        }
+        self.known.truncate(outer);
+        Ok(())
+    }
+
+    /// Fails if one of the `unknown` fields of an object is suspect. The object's own ones are in `known` from `outer` on.
+    #[cold]
+    fn judge(
+        &mut self,
+        position: Position,
+        fields: Fields<'a>,
+        outer: usize,
+        mut unknown: Vec<(&'a str, usize, usize)>,
+    ) -> Result<(), String> {
+        let absent = fields.absent(self.layout, &self.known[outer..]);
+        loop {
+            let names: Vec<_> = unknown.iter().map(|(name, ..)| *name).collect();
+            let Some(suspect) = Suspect::find(&names, &absent, self.known.len() > outer) else { return Ok(()) };
+            // The forms lack aliases, and fields that a type reads and never writes.
+            let mut tried = unknown.iter().filter(|(name, ..)| suspect.meant.is_none() || *name == suspect.name);
+            let alias = match fields {
+                Fields::Struct(..) => None,
+                Fields::Hidden(_) => tried.find(|(_, before, after)| self.may_be_read(*before, *after)),
+            };
+            let Some(&(alias, ..)) = alias else { return Err(suspect.describe(&self.path(), "field", &absent)) };
+            if self.trials > TRIALS_MAX {
+                return Ok(());
+            }
+            self.aliases.insert((position, alias));
+            self.known.push(alias);
+            unknown.retain(|(name, ..)| *name != alias);
+        }
+    }
+
+    /// Returns `false` if the type passes over the entry between these positions. serde refuses a field that occurs twice
+    /// only if it knows the field. An argument that is refused for another reason fails when it is decoded.
+    fn may_be_read(&mut self, before: usize, after: usize) -> bool {
+        self.trials += 1;
+        let Some((schema, _)) = &self.layout.root else { return true };
+        if self.trials > TRIALS_MAX {
+            return true;
+        }
+        let length = self.argument.len();
+        let twice = [&self.argument[..length - after], &self.argument[length - before..]].concat();
+        !matches!(catch_panic(|| schema.echo(twice.into(), &(self.context)())), Ok(Ok(_)))
+    }
+
+    /// Takes the value of an entry.
+    fn entry(&mut self, key: &'a str, value: Option<Position>) -> Result<(), String> {
+        let Some(value) = value else {
+            Piece::take_value(&mut self.input);
+            return Ok(());
+        };
+        self.path.push(Step::Key(key));
+        self.value(value)?;
+        self.path.pop();
+        Ok(())
+    }
+
+    fn take_end(&mut self) -> bool {
+        self.input.is_empty() || Piece::is_end(self.input) && self.take(Piece::End)
+    }
+
+    /// Takes the next piece if it is this one.
+    fn take(&mut self, piece: Piece<'_>) -> bool {
+        let mut rest = self.input;
+        let is_next = Piece::take(&mut rest) == Some(piece);
+        if is_next {
+            self.input = rest;
+        }
+        is_next
+    }
+
+    /// Returns the path to the open object, with a dot after each step.
+    fn path(&self) -> String {
+        let step = |step: &Step<'_>| match step {
+            Step::Key(key) => format!("{key:.64}."),
+            Step::Index(index) => format!("{index}."),
+        };
+        self.path.iter().map(step).collect()
+    }
+}
+
+impl<'a> Fields<'a> {
+    /// Returns the position of a field's value, or `None` if the type does not know the field.
+    fn position_of(self, name: &str) -> Option<Position> {
+        match self {
+            Self::Struct(_, fields) => member(fields, name).map(|field| Position::At(field.node())),
+            Self::Hidden(_) if self.is_tag(name) => None,
+            Self::Hidden(case) => {
+                let field = case.fields.iter().find(|field| field.name == name);
+                field.map(|field| field.form).or(case.rest).map(Position::Hidden)
+            }
+        }
+    }
+
+    fn is_tag(self, name: &str) -> bool {
+        matches!(self, Self::Hidden(case) if case.tags.iter().any(|(tag, _)| tag == name))
+    }
+
+    /// Returns the names of the fields that are not among the `given` ones.
+    fn absent(self, layout: &'a Layout, given: &[&str]) -> Vec<&'a str> {
+        match (self, &layout.root) {
+            (Self::Struct(node, fields), Some((schema, _))) => {
+                let absent = fields.iter().filter(|field| !field.names().any(|name| given.contains(&name)));
+                absent.map(|field| schema.own_name(node, field)).collect()
+            }
+            (Self::Struct(..), None) => Vec::new(),
+            (Self::Hidden(case), _) => {
+                case.fields.iter().map(|field| field.name.as_str()).filter(|name| !given.contains(name)).collect()
+            }
+        }
+    }
+}
+
+fn member<'a>(members: &'a [Member], name: &str) -> Option<&'a Member> {
+    members.iter().find(|member| member.names().any(|known| known == name))
+}
