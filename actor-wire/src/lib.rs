@@ -50,11 +50,16 @@ mod method_info;
 mod rare_fields;
 mod reply;
 
+#[doc(hidden)]
+pub use self::codec::Cure;
 #[cfg(feature = "protobuf")]
 #[doc(hidden)]
 pub use self::codec::ProstMessage;
 #[cfg(feature = "protobuf")]
 pub use self::codec::Protobuf;
+#[cfg(feature = "interface-text")]
+#[doc(hidden)]
+pub use self::codec::{InterfaceText, StoredState};
 pub use self::{
     clock::later,
     codec::{

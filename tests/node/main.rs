@@ -50,6 +50,7 @@ mod references;
 mod relay;
 mod remote_lifetimes;
 mod remote_spawn;
+mod renamed_fields;
 mod restartable_actors;
 mod runtime_end;
 mod settings;

@@ -141,7 +141,8 @@ fn argument_of<'a>(name: &'a str, example: &str) -> Option<&'a str> {
 }
 
 /// Splits the name of a type before the `<..>` at its end.
-fn split_arguments(name: &str) -> (&str, &str) {
+#[must_use]
+pub fn split_arguments(name: &str) -> (&str, &str) {
     let mut depth = 0_usize;
     for (at, sign) in name.char_indices().rev() {
         match sign {

@@ -28,13 +28,17 @@ use bytes::Bytes;
 
 #[cfg(feature = "protobuf")]
 pub use self::protobuf::{ProstMessage, Protobuf};
+#[cfg(feature = "interface-text")]
+pub use self::schema::text::{InterfaceText, StoredState};
 pub use self::{
     buffer::{EncodeBuffer, KeptMessage, Segments},
     context::{DecodeContext, JsonForms},
     memory::DecodeMemory,
     named::Piece,
     postcard::{DecodeLimits, Postcard},
-    schema::{Described, Follows, Member, MethodSchema, MethodTypes, Mismatch, ParameterType, Results, Schema, Shape},
+    schema::{
+        Cure, Described, Follows, Member, MethodSchema, MethodTypes, Mismatch, ParameterType, Results, Schema, Shape,
+    },
     trial::Trial,
     via::Via,
 };
@@ -81,14 +85,32 @@ pub trait Codec<T> {
 
 /// The error of a value that could not be encoded or decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{why}")]
-pub struct CodecError {
+#[error("{}", .0.why)]
+pub struct CodecError(Box<Description>);
+
+/// Boxed, to keep results small.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Description {
     why: Box<str>,
+    missing_field: Option<&'static str>,
 }
 
 impl CodecError {
     /// Creates an error with this description.
     pub fn new(why: impl Display) -> Self {
-        Self { why: why.to_string().into() }
+        Self(Box::new(Description { why: why.to_string().into(), missing_field: None }))
+    }
+
+    /// Creates the error for a fault of a reader.
+    fn of_fault(fault: &postcard::Fault, why: impl Display) -> Self {
+        let missing_field = if let postcard::Fault::MissingField(field) = fault { Some(*field) } else { None };
+        Self(Box::new(Description { why: why.to_string().into(), missing_field }))
+    }
+
+    /// Returns the field that the value lacks, if that is the fault. Unlike the description, it never quotes the value.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn missing_field(&self) -> Option<&'static str> {
+        self.0.missing_field
     }
 }

@@ -232,6 +232,11 @@ impl InvocationDecoder for NodeDecoder {
         if REFUSED.take() {
             return SystemError::Overloaded { what: error.to_string().into() };
         }
+        // In an opaque type, only a value shows that the caller lacks a field.
+        if let (ArgumentSource::Peer(link), Some(field)) = (&self.source, error.missing_field()) {
+            let why = format_args!("the peer does not send the field `{field}`, and it has no default");
+            link.inner.failure_log.note_other_version(link, method, &why);
+        }
         SystemError::BadArguments { method: method.name().into(), why: error.to_string().into() }
     }
 

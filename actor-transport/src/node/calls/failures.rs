@@ -4,7 +4,7 @@
 //!
 //! Each kind of error has at most one warning a minute. A line leaves out the credential that a refusal quotes.
 
-use std::{sync::Arc, time::Duration};
+use std::{fmt::Display, sync::Arc, time::Duration};
 
 use actor_core::{
     __macro::MethodParts, __spans::note_refusal, ActorId, CallSide, DeadLetter, DeadLetterLog, ErrorType, Header,
@@ -78,6 +78,7 @@ pub(crate) struct FailureLog {
     failed: LogLimit,
     no_server: LogLimit,
     shortened: LogLimit,
+    other_version: LogLimit,
     dead_letters: DeadLetterLog,
     unconfirmed: LogLimit,
     /// Each admits one timeout of a method in a minute, which then gets no warning.
@@ -353,6 +354,21 @@ impl FailureLog {
                 error = %OneLine(whole),
                 skipped = line.skipped,
                 "a method has failed, and its untrusted caller gets only the beginning of this error"
+            );
+        }
+    }
+
+    /// Writes why a peer's version of a method does not fit this node's. `why` names types and fields, and quotes no value.
+    #[cold]
+    pub(crate) fn note_other_version(&self, link: &PeerLink, method: &'static MethodInfo, why: &dyn Display) {
+        if let Some(line) = self.other_version.admit(method.name()) {
+            tracing::warn!(
+                target: TARGET,
+                method = method.name(),
+                remote = link.identity.get().map(|peer| tracing::field::display(OneLine(peer.remote()))),
+                why = %OneLine(why),
+                skipped = line.skipped,
+                "a caller has a version of a method that does not fit this one"
             );
         }
     }

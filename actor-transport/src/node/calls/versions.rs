@@ -127,7 +127,10 @@ impl PeerLink {
         let comparison = match MethodSchema::from_bytes(schema.clone()) {
             Ok(theirs) => match types.schema(&self.context).accept(&theirs) {
                 Ok(written) => Ok(Some(written.into())),
-                Err(mismatch) => Err(refusal(&method, info, &mismatch)),
+                Err(mismatch) => {
+                    self.inner.failure_log.note_other_version(self, info, &mismatch);
+                    Err(refusal(&method, info, &mismatch))
+                }
             },
             Err(error) => Err(bad_arguments(&method, &format!("the peer's types are not known: {error}"))),
         };

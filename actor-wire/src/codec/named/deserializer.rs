@@ -3,12 +3,12 @@
 use bytes::Bytes;
 
 use super::{
-    fault_path::{KEY_LENGTH_MAX, refusal},
+    fault_path::refusal,
     json_input::Kept,
     packed::{packed, unpack},
     read_log::ReadLog,
     reader::NamedReader,
-    renamed::renamed,
+    renamed::{may_be_renamed, renamed},
     serializer::Writer,
     token::Dialect,
 };
@@ -97,9 +97,6 @@ fn check_names(value: &dyn Slot, sent: &[u8], dialect: Dialect, unchecked: &[usi
     }
     match renamed(sent, &writer.bytes, unchecked) {
         None => Ok(()),
-        Some([lost, absent]) => Err(CodecError::new(format_args!(
-            "the peer sends the field `{lost:.KEY_LENGTH_MAX$}`, which this program does not know, and not \
-             `{absent:.KEY_LENGTH_MAX$}`: if that is its former name, keep it with `#[serde(rename)]` and not with `alias`"
-        ))),
+        Some([lost, absent]) => Err(CodecError::new(may_be_renamed(lost, absent))),
     }
 }

@@ -64,5 +64,5 @@ pub(super) fn refusal(fault: &Fault, path: &[String]) -> CodecError {
         Fault::MissingField(field) => format!("the field `{field}` is not written, and has no default"),
         fault => fault.to_string(),
     };
-    CodecError::new(if path.is_empty() { why } else { format!("in `{}`: {why}", path.join("` in `")) })
+    CodecError::of_fault(fault, if path.is_empty() { why } else { format!("in `{}`: {why}", path.join("` in `")) })
 }

@@ -28,6 +28,7 @@ pub(super) use self::{
     packed::pack,
     read_log::ReadLog,
     reader::NamedReader,
+    renamed::may_be_renamed,
     serializer::{Unwritable, Writer},
     token::{Dialect, MARK, Token, tag},
 };

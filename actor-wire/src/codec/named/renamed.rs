@@ -8,6 +8,7 @@ use std::{collections::HashMap, mem::discriminant};
 
 use super::{
     Piece,
+    fault_path::KEY_LENGTH_MAX,
     token::{Token, tag, take_end, take_raw},
 };
 use crate::{codec::postcard::Reader, hash::hash_bytes};
@@ -26,6 +27,15 @@ pub(super) fn renamed<'a>(sent: &'a [u8], read: &'a [u8], unchecked: &[usize]) -
     let is_unchecked = false;
     search.value(read, is_unchecked, 0);
     search.found
+}
+
+/// Describes the fault of a struct that arrives with the field `lost`, and without the field `absent`.
+pub(in crate::codec) fn may_be_renamed(lost: &str, absent: &str) -> String {
+    format!(
+        "the peer sends the field `{lost:.KEY_LENGTH_MAX$}`, which this program does not know, and not \
+         `{absent:.KEY_LENGTH_MAX$}`: if one was renamed, keep its former name with `#[serde(rename)]`; if one was \
+         removed, keep that field until all nodes have the new one"
+    )
 }
 
 struct Search<'a, 'u> {

@@ -112,7 +112,7 @@ pub(super) fn read<'de, T: DeserializeOwned>(
 /// Creates the error for a fault that was found before the byte at `offset`.
 #[cold]
 pub(super) fn refusal(fault: &Fault, offset: usize) -> CodecError {
-    CodecError::new(format_args!("at byte {offset}: {fault}"))
+    CodecError::of_fault(fault, format_args!("at byte {offset}: {fault}"))
 }
 
 /// Reads one value. Every level of nesting passes through `nested!`, so that recursion is bounded.

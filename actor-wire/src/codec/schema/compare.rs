@@ -8,7 +8,7 @@ use super::{
     notes::Note,
     shape::{Finding, HasDefault, Member, Quirk, Schema, Shape},
 };
-use crate::assumptions::type_names;
+use crate::{assumptions::type_names, codec::named::may_be_renamed};
 
 /// A peer chooses the writer's schema, so the time that the comparison takes has a limit: pairs of types and names.
 const WORK_MAX: usize = 1_000_000;
@@ -19,11 +19,34 @@ const DEPTH_MAX: usize = 128;
 pub struct Mismatch {
     path: String,
     why: String,
+    cure: Cure,
+}
+
+/// How a program avoids a [`Mismatch`].
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cure {
+    /// Keep the type as it was.
+    KeepType,
+    /// Give the field a default.
+    Default,
+    /// Keep the name of a renamed field, or keep a removed field. The mismatch says so itself.
+    KeepField,
+    /// Keep the variant, or its former name.
+    KeepVariant,
+    /// Make the parameter an `Option`.
+    OptionalParameter,
+    /// Keep the parameters in their order.
+    KeepOrder,
 }
 
 impl Mismatch {
     pub(super) fn new(path: &str, why: impl Into<String>) -> Self {
-        Self { path: path.into(), why: why.into() }
+        Self { path: path.into(), why: why.into(), cure: Cure::KeepType }
+    }
+
+    pub(super) fn cured_by(self, cure: Cure) -> Self {
+        Self { cure, ..self }
     }
 
     pub(super) fn in_result(self) -> Self {
@@ -33,7 +56,13 @@ impl Mismatch {
     /// Returns `true` if the difference is inside a type, and not visible in the method's signature.
     #[must_use]
     pub fn is_inside(&self) -> bool {
-        self.path.contains(['.', ':'])
+        self.cure == Cure::KeepField || self.path.contains(['.', ':'])
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cure(&self) -> Cure {
+        self.cure
     }
 }
 
@@ -49,6 +78,17 @@ pub(super) enum Chance {
     /// A value that cannot be read would fail after its method has run. So a variant that cannot be read refuses all calls.
     Last,
     NotLast,
+    /// The value is stored, so its writer cannot be corrected. A field that may have been renamed gets its default.
+    Stored,
+    /// Like `Last`, and each value of the writer has to be readable, also with any variant and with `None`.
+    #[cfg_attr(not(feature = "interface-text"), allow(dead_code, reason = "only tests ask that much"))]
+    EveryValue,
+}
+
+impl Chance {
+    fn is_last(self) -> bool {
+        matches!(self, Self::Last | Self::EveryValue)
+    }
 }
 
 /// Compares the types of a value. `path` names the value in an error. `reader` has to tell which fields have defaults.
@@ -263,7 +303,7 @@ impl Comparison<'_> {
                 for field in ours {
                     self.field(at, field, &format!("{name}.{}", field.name()))?;
                 }
-                Ok(())
+                self.refuse_renaming(theirs, ours, if name.is_empty() { path } else { name })
             }
             (Shape::Enum(_, theirs), Shape::Enum(name, ours)) => {
                 self.compare_members(theirs, ours, (at_writer, reader), path)?;
@@ -271,6 +311,11 @@ impl Comparison<'_> {
                 for theirs in theirs {
                     if let Some(ours) = common(ours, theirs) {
                         self.compare(theirs.node, ours.node, &format!("{name}::{}", ours.name()))?;
+                    } else if self.chance == Chance::EveryValue {
+                        let why = "the peer may send this variant, which this program does not know";
+                        return Err(
+                            Mismatch::new(&format!("{name}::{}", theirs.name()), why).cured_by(Cure::KeepVariant)
+                        );
                     }
                 }
                 Ok(())
@@ -297,6 +342,7 @@ impl Comparison<'_> {
                 self.note(at_writer, |part| part.has_changed = true);
                 self.compare(at_writer, *inner, path)
             }
+            (Shape::Option(_), _) if self.chance == Chance::EveryValue => Err(other_type(writer, reader, path)),
             (Shape::Option(inner), _) => {
                 self.note(at_writer, |part| part.has_changed = true);
                 self.compare(*inner, at_reader, path)
@@ -392,14 +438,27 @@ impl Comparison<'_> {
         }
     }
 
+    /// Fails if each version of a struct has a field that the other lacks. If the two are one field with a new name,
+    /// its value would be lost.
+    fn refuse_renaming(&self, theirs: &[Member], ours: &[Member], path: &str) -> Result<(), Mismatch> {
+        let lost = theirs.iter().find(|field| common(ours, field).is_none());
+        let absent = ours.iter().find(|field| common(theirs, field).is_none());
+        match (lost, absent) {
+            (Some(lost), Some(absent)) if self.chance != Chance::Stored => {
+                Err(Mismatch::new(path, may_be_renamed(lost.name(), absent.name())).cured_by(Cure::KeepField))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Compares one field of the reader's struct with the writer's. Fails if the writer lacks the field, and it is
     /// known to have no default. `writer` and `reader` are the nodes of the two structs.
     fn field(&mut self, (writer, reader): (u32, u32), ours: &Member, path: &str) -> Result<(), Mismatch> {
         let Some(theirs) = common(self.writer.shape(writer).members(), ours) else {
-            let is_noted =
-                self.chance == Chance::Last && self.reader.has_note(reader, &Note::Required(ours.name().into()));
+            let is_noted = self.chance.is_last() && self.reader.has_note(reader, &Note::Required(ours.name().into()));
             if is_noted || ours.default == HasDefault::No {
-                return Err(Mismatch::new(path, "the peer does not send this field, and it has no default"));
+                let why = "the peer does not send this field, and it has no default";
+                return Err(Mismatch::new(path, why).cured_by(Cure::Default));
             }
             return Ok(());
         };
@@ -410,7 +469,7 @@ impl Comparison<'_> {
         }
         // Only the content of the first variant is known, so it can be compared if the variants have kept their order.
         let is_known = |schema: &Schema, field: &Member| !matches!(schema.shape(field.node), Shape::Opaque(_));
-        if self.chance == Chance::Last
+        if self.chance.is_last()
             && tags(self.writer, writer).eq(tags(self.reader, reader))
             && is_known(self.writer, theirs)
             && is_known(self.reader, ours)

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Mismatch, Schema,
-    compare::{Chance, compare},
+    compare::{Chance, Cure, compare},
     shape::Shape,
 };
 use crate::{
@@ -258,16 +258,20 @@ impl MethodSchema {
     /// If this program cannot read the caller's arguments, or the caller cannot read the results.
     pub fn accept(&self, caller: &Self) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
         caller.results(self, Chance::Last).map_err(Mismatch::in_result)?;
-        self.accept_arguments(caller)
+        self.arguments(caller, Chance::NotLast)
     }
 
-    /// Like [`accept`](Self::accept), for a caller that does not read the results by its own version of the method.
+    /// Like [`accept`](Self::accept), for stored arguments. A field that may have been renamed gets its default.
     ///
     /// # Errors
     /// If this program cannot read the caller's arguments.
     pub fn accept_arguments(&self, caller: &Self) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
+        self.arguments(caller, Chance::Stored)
+    }
+
+    pub(super) fn arguments(&self, caller: &Self, chance: Chance) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
         let parameters = self.parameters.iter().enumerate();
-        parameters.map(|(index, (name, ours))| self.parameter(index, name, ours, caller)).collect()
+        parameters.map(|(index, (name, ours))| self.parameter(index, name, ours, caller, chance)).collect()
     }
 
     /// Compares the parameter at `index` with the caller's. Returns how the caller writes it, or `None` if that is as here.
@@ -277,6 +281,7 @@ impl MethodSchema {
         name: &str,
         ours: &Schema,
         caller: &Self,
+        chance: Chance,
     ) -> Result<Option<Arc<Schema>>, Mismatch> {
         let has = |schema: &Self, name: &str| schema.parameters.iter().any(|(known, _)| **known == *name);
         // For a parameter that the caller does not send, a schema without nodes reads as `None`.
@@ -289,19 +294,20 @@ impl MethodSchema {
                 // As if the peer sent it without its fields, which then need defaults.
                 Shape::Struct(of_type, _) => {
                     let without_fields = Schema::of(vec![Shape::Struct(of_type.clone(), Vec::new())]);
-                    written(&without_fields, ours, name, Chance::NotLast)
+                    written(&without_fields, ours, name, chance)
                 }
                 _ => {
                     let why = "the peer does not send this parameter, and it is neither an `Option` nor a struct";
-                    Err(Mismatch::new(name, why))
+                    Err(Mismatch::new(name, why).cured_by(Cure::OptionalParameter))
                 }
             };
         };
         // A parameter may get another name. But two that have changed places would be taken for each other.
         if **their_name != *name && (has(caller, name) || has(self, their_name)) {
-            return Err(Mismatch::new(name, format!("the peer sends `{their_name}` in its place")));
+            let why = format!("the peer sends `{their_name}` in its place");
+            return Err(Mismatch::new(name, why).cured_by(Cure::KeepOrder));
         }
-        written(theirs, ours, name, Chance::NotLast)
+        written(theirs, ours, name, chance)
     }
 
     /// Returns the structures in which another version of the method writes its results.
@@ -312,20 +318,20 @@ impl MethodSchema {
         self.results(callee, Chance::NotLast)
     }
 
-    /// Does what [`results_of`](Self::results_of) does for the value alone, or else for the error alone.
+    /// Does what [`results_of`](Self::results_of) does for a stored value, or else for a stored error.
     ///
     /// # Errors
     /// If this program cannot read it.
     #[doc(hidden)]
     pub fn result_of(&self, callee: &Self, is_value: bool) -> Result<Option<Arc<Schema>>, Mismatch> {
         if is_value {
-            written(&callee.value, &self.value, "the result", Chance::NotLast)
+            written(&callee.value, &self.value, "the result", Chance::Stored)
         } else {
-            written(&callee.error, &self.error, "the error", Chance::NotLast)
+            written(&callee.error, &self.error, "the error", Chance::Stored)
         }
     }
 
-    fn results(&self, callee: &Self, chance: Chance) -> Result<Results, Mismatch> {
+    pub(super) fn results(&self, callee: &Self, chance: Chance) -> Result<Results, Mismatch> {
         Ok(Results {
             value: written(&callee.value, &self.value, "the result", chance)?,
             error: written(&callee.error, &self.error, "the error", chance)?,

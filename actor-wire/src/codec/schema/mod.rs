@@ -19,10 +19,12 @@ mod shape;
 mod stream_search;
 #[cfg(test)]
 mod tests;
+#[cfg(feature = "interface-text")]
+pub(super) mod text;
 mod trace;
 
 pub use self::{
-    compare::Mismatch,
+    compare::{Cure, Mismatch},
     follows::Follows,
     method::{Described, MethodSchema, MethodTypes, Results},
     shape::{Member, Schema, Shape},

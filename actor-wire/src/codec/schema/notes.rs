@@ -37,7 +37,7 @@ impl Note {
     }
 
     /// Returns the kind of the note and its content, which travel as the names of a field.
-    fn to_words(&self) -> Vec<Box<str>> {
+    pub(super) fn to_words(&self) -> Vec<Box<str>> {
         match self {
             Self::Named => vec!["n".into()],
             Self::Tagged(field) => vec!["t".into(), field.clone()],
@@ -48,7 +48,7 @@ impl Note {
         }
     }
 
-    fn from_words(words: &[&str]) -> Option<Self> {
+    pub(super) fn from_words(words: &[&str]) -> Option<Self> {
         Some(match *words {
             ["n"] => Self::Named,
             ["t", field] => Self::Tagged(field.into()),
@@ -82,7 +82,7 @@ impl Schema {
         }
     }
 
-    fn notes_of(&self, node: u32) -> impl Iterator<Item = &Note> {
+    pub(super) fn notes_of(&self, node: u32) -> impl Iterator<Item = &Note> {
         self.notes.iter().flatten().filter(move |(at, _)| *at == node).map(|(_, note)| note)
     }
 

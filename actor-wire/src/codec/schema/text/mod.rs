@@ -1,0 +1,158 @@
+//! The types of methods as a text that reads well in a diff, and from which their schemas can be made again.
+//!
+//! ```text
+//! method "shop::Catalog::search"
+//!     takes query: Query
+//!     returns List<string>
+//!
+//! struct Query
+//!     text: string
+//!     limit | max: Option<u32> = default
+//! ```
+//!
+//! A line that is not indented begins an item. Notes follow their type in brackets.
+
+mod parse;
+mod print;
+mod tokens;
+
+use std::collections::{BTreeMap, HashMap};
+
+use super::{
+    MethodSchema, Mismatch,
+    compare::{Chance, compare},
+    notes::Note,
+    shape::{Quirk, Schema, Shape},
+};
+
+/// The words for the shapes without parts.
+const SIMPLE: [(&str, Shape); 17] = [
+    ("unit", Shape::Unit),
+    ("bool", Shape::Bool),
+    ("u8", Shape::U8),
+    ("u16", Shape::U16),
+    ("u32", Shape::U32),
+    ("u64", Shape::U64),
+    ("u128", Shape::U128),
+    ("i8", Shape::I8),
+    ("i16", Shape::I16),
+    ("i32", Shape::I32),
+    ("i64", Shape::I64),
+    ("i128", Shape::I128),
+    ("f32", Shape::F32),
+    ("f64", Shape::F64),
+    ("char", Shape::Char),
+    ("string", Shape::String),
+    ("bytes", Shape::Bytes),
+];
+
+/// The other words that begin a type. A struct or an enum with such a name gets quotes.
+const KEYWORDS: [&str; 5] = ["Option", "List", "Map", "Stream", "opaque"];
+
+/// The words for the kinds of notes, and their letters on the wire.
+const NOTES: [(&str, &str); 6] =
+    [("named", "n"), ("tagged", "t"), ("shortest", "s"), ("required", "r"), ("variant", "v"), ("outline", "o")];
+
+/// The error type of a method that cannot fail.
+const NEVER: &str = "Never";
+
+/// One version of an actor or a protocol.
+#[derive(Debug, Default)]
+pub struct InterfaceText {
+    /// The methods, by their ids.
+    pub methods: BTreeMap<String, MethodSchema>,
+    /// Set for an entity.
+    pub state: Option<StoredState>,
+}
+
+/// One version of an entity's state.
+#[derive(Debug)]
+pub struct StoredState {
+    /// The name under which it is stored.
+    pub kind: String,
+    /// Its structure, with the defaults of its fields.
+    pub schema: Schema,
+}
+
+impl InterfaceText {
+    /// Returns the text.
+    #[must_use]
+    pub fn print(&self) -> String {
+        print::print(self)
+    }
+
+    /// Reads a text again.
+    ///
+    /// # Errors
+    /// With the number of a line that is not as [`print`](Self::print) writes it.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        parse::parse(text)
+    }
+
+    /// Checks that a caller with the `old` version of a method can call the `new` one.
+    ///
+    /// This is the comparison that nodes make. It also refuses what they would find only in a value that the old program
+    /// writes. A new program decides itself when it begins to send a new variant, or `None`.
+    ///
+    /// # Errors
+    /// If the callee cannot read the caller's arguments, or the caller cannot read the results.
+    pub fn check_old_caller(old: &MethodSchema, new: &MethodSchema) -> Result<(), Mismatch> {
+        check_call((old, Chance::EveryValue), (new, Chance::Last))
+    }
+
+    /// Checks that a caller with the `new` version of a method can call the `old` one.
+    ///
+    /// # Errors
+    /// Those of [`check_old_caller`](Self::check_old_caller).
+    pub fn check_new_caller(old: &MethodSchema, new: &MethodSchema) -> Result<(), Mismatch> {
+        check_call((new, Chance::Last), (old, Chance::EveryValue))
+    }
+}
+
+/// Compares a caller with a callee. Each comes with the rule for the values that it writes.
+fn check_call(
+    (caller, of_arguments): (&MethodSchema, Chance),
+    (callee, of_results): (&MethodSchema, Chance),
+) -> Result<(), Mismatch> {
+    // Nodes compare nothing if their hashes are equal.
+    if caller.to_bytes() == callee.to_bytes() {
+        return Ok(());
+    }
+    callee.arguments(caller, of_arguments)?;
+    caller.results(callee, of_results).map(drop).map_err(Mismatch::in_result)
+}
+
+impl StoredState {
+    /// Checks that this version of a state reads all that an earlier one has stored.
+    ///
+    /// # Errors
+    /// If a stored state would not load, or would lose a value to a field's new name.
+    pub fn check_reads(&self, earlier: &Self) -> Result<(), Mismatch> {
+        compare(&earlier.schema, &self.schema, "the state", Chance::EveryValue).map(drop)
+    }
+}
+
+impl Schema {
+    /// Returns the schema of the part at `root`, without the nodes that it does not lead to.
+    fn extract(&self, root: u32) -> Self {
+        let mut positions = HashMap::from([(root, 0)]);
+        let mut order = vec![root];
+        let mut nodes = Vec::new();
+        while let Some(node) = order.get(nodes.len()) {
+            let mut shape = self.shape(*node).clone();
+            for part in shape.parts_mut() {
+                *part = *positions.entry(*part).or_insert_with(|| {
+                    order.push(*part);
+                    order.len() as u32 - 1
+                });
+            }
+            nodes.push(shape);
+        }
+        let notes = self.notes.iter().flatten().filter_map(|(node, note)| Some((*positions.get(node)?, note.clone())));
+        let mut notes: Vec<_> = notes.collect();
+        notes.sort_by_key(|(node, _)| *node);
+        let named = notes.iter().filter(|(_, note)| *note == Note::Named);
+        let quirks = named.map(|(node, _)| (*node, Quirk::AsksAlways)).collect();
+        Self { notes: Some(notes), quirks, ..Self::of(nodes) }
+    }
+}
