@@ -226,11 +226,25 @@ async fn intercepted(side: Side, callers: u64, calls: u64) {
     tasks.join_all().await;
 }
 
+#[derive(Clone)]
+struct Server;
+
+#[distributed_actor]
+impl Server {
+    #[distributed]
+    async fn add_async(&self, n: u64, yields: bool) -> u64 {
+        if yields {
+            tokio::task::yield_now().await;
+        }
+        n
+    }
+}
+
 /// Calls one cloned server from another node. Each caller has a task of its own.
 async fn cloned(server: &Node, callers: u64, calls: u64) {
-    server.register("subject", &server.spawn_cloned(Subject::default())).unwrap();
+    server.register("subject", &server.spawn_cloned(Server)).unwrap();
     let client = Node::builder().start().await.unwrap();
-    let actor: ActorRef<Subject> = client.lookup(server.address(), "subject").await.unwrap();
+    let actor: ActorRef<Server> = client.lookup(server.address(), "subject").await.unwrap();
     let mut tasks = JoinSet::new();
     for _ in 0..callers {
         let actor = actor.clone();

@@ -7,7 +7,7 @@
 //! | topic | items |
 //! |---|---|
 //! | the system and its ids | [`ActorSystem`], [`ActorIdentity`], [`Settings`], [`Statistics`] |
-//! | spawning and ending actors | [`spawn`], [`spawn_with`], [`try_spawn_with`], [`spawn_cloned`], [`spawn_cloned_with`], [`spawn_pool`], [`spawn_pool_with`], [`reserve`], [`shutdown`] |
+//! | spawning and ending actors | [`spawn`], [`spawn_with`], [`try_spawn_with`], [`spawn_cloned`], [`spawn_cloned_with`], [`ClonedServer`], [`spawn_pool`], [`spawn_pool_with`], [`reserve`], [`shutdown`] |
 //! | local actors | [`Local`], [`AnyLocal`], [`WeakLocal`], [`WeakAnyLocal`] |
 //! | sending a call | [`InvocationEncoder`], [`RemoteCall`], [`CallHeader`] |
 //! | receiving a call | [`InvocationDecoder`], [`execute_distributed_target`], [`ResultHandler`], [`encode_result`], [`Permit`] |
@@ -28,9 +28,9 @@
 
 pub use actor_core::{
     ActorIdentity, ActorSystem, AnyLocal, AnyRef, Arguments, As, BoxFuture, CallHeader, CallResult, CallScope,
-    Callable, ChainLink, Codec, Constructed, Constructor, ConstructorEntry, Decide, DecodeContext, DecodeLimits,
-    DecoderOf, DistributedActor, EncodeBuffer, EntitySystem, Entry, FailureOf, Forward, HandlerOf, Hold, IdOf,
-    InvocationDecoder, InvocationEncoder, LinkSignal, Local, Method, MethodInfo, MethodList, OnceNumbers, Orphan,
+    Callable, ChainLink, ClonedServer, Codec, Constructed, Constructor, ConstructorEntry, Decide, DecodeContext,
+    DecodeLimits, DecoderOf, DistributedActor, EncodeBuffer, EntitySystem, Entry, FailureOf, Forward, HandlerOf, Hold,
+    IdOf, InvocationDecoder, InvocationEncoder, LinkSignal, Local, Method, MethodInfo, MethodList, OnceNumbers, Orphan,
     Overflowed, Pace, Parameter, Peer, Permit, Postcard, Protocol, ProtocolContext, Proxy, ReminderHandler, RemoteCall,
     Reply, RequirementOf, RestartableActor, ResultHandler, Returned, Schema, Segments, Settings, Spawn, SpawnSystem,
     Started, Statistics, Target, TerminationHandler, ThrownOf, TraceParent, Transform, ValueOf, WeakAnyLocal,

@@ -79,6 +79,7 @@ pub use self::{
     system::{
         ActorSystem, AnyLocal, Callable, Context, DecoderOf, DistributedActor, Ending, Entry, FailureOf, HandlerOf,
         Hold, IdOf, Local, Proxy, RequirementOf, Target, WeakAnyLocal, WeakLocal,
+        cloned_server::ClonedServer,
         constructor::{Constructed, Constructor},
         encoding::encode_result,
         method::{CallResult, DeclaredOf, Method, Returned, ThrownOf, ValueOf},
@@ -103,6 +104,7 @@ pub use self::{
         mailbox::KEPT_LENGTH_MAX,
         overload::{OverloadedActor, overloaded_actors},
     },
+    durable::kind::{former_kind_of, kind_of},
     lifecycle::{
         draining::await_ready_work,
         options::options_of_child,
@@ -225,12 +227,14 @@ pub mod __macro {
                 Chain, ContextKind, Failed, KindOf, Names, NoParts, OnActor, OnObject, Part, Parts, Slot, Supertrait,
                 View, Viewed,
             },
+            cloned_server::TakesSharedSelf,
             error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
             error_text::{NoText, Texts, first_text},
             extension::{
                 Extended, Extension, ExtensionLength, Joined, NoExtension, NoOwnImpl, OwnImplInfo, assert_extends,
             },
             instance::{Instance, instance},
+            interface::{Interface, InterfaceOf, MaybeStored, NotStored, StoredType},
             local_method::{LocalArguments, LocalReply, LocalValue},
             method::{Resumed, Unopened, lend},
             methods_of,

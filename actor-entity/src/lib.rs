@@ -14,6 +14,9 @@ mod operations;
 mod record;
 mod store;
 
+#[doc(hidden)]
+pub use actor_core::{former_kind_of, kind_of};
+
 #[cfg(feature = "etcd")]
 pub use self::store::etcd::{EtcdOptions, EtcdStore};
 #[cfg(feature = "file")]
@@ -40,7 +43,6 @@ pub use self::{
     },
     live::subscribers::{Progress, Watch},
     operations::copy::copy_store,
-    record::kind::{former_kind_of, kind_of},
     store::{
         Change, Claim, Claimed, DuePage, EntityId, EntryPage, EntryStore, Epoch, Inventory, Record, Saved, StateStore,
         StoreError, VacantPage, edit::Edit, key_range::KeyRange, memory::MemoryStore,

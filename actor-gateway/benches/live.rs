@@ -196,7 +196,7 @@ fn percentile(mut times: Vec<Duration>, percent: usize) -> f64 {
 
 /// Prints the address of a server, and serves until the input ends.
 async fn serve(kind: &str) {
-    let node = Node::builder().entities::<Room>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Room>("Room", MemoryStore::new()).start().await.unwrap();
     if kind == "gateway" {
         let gateway = Gateway::new(&node)
             .expose_entities::<Room>("rooms")

@@ -108,5 +108,12 @@ fn read(
     if arguments.iter().filter(|argument| matches!(argument, HookArgument::Value)).count() > most {
         errors.at(&signature.inputs, format!("`#[{name}]` takes {expected}"));
     }
-    Hook { event, ident: signature.ident.clone(), asynchronous: signature.asyncness.is_some(), is_always, arguments }
+    Hook {
+        event,
+        ident: signature.ident.clone(),
+        asynchronous: signature.asyncness.is_some(),
+        is_always,
+        is_exclusive: tokens::takes_mut_self(signature),
+        arguments,
+    }
 }

@@ -39,6 +39,16 @@ impl Actor {
         self.options.reentrant.is_some() && matches!(method.receiver, SelfParameter::Shared(_))
     }
 
+    /// Returns `true` if a method or a hook of this impl takes `&mut self`, so that the actor cannot be a cloned server.
+    ///
+    /// The hooks for start and stop run on the original. A method under `#[cfg]` is left to the check at the spawn.
+    pub(crate) fn is_exclusive(&self) -> bool {
+        let is_exclusive =
+            |method: &Method| matches!(method.receiver, SelfParameter::Exclusive) && method.condition.is_none();
+        let runs_on_clone = |hook: &&Hook| !matches!(hook.event, HookEvent::Start | HookEvent::Stop);
+        self.methods.iter().any(is_exclusive) || self.hooks.iter().filter(runs_on_clone).any(|hook| hook.is_exclusive)
+    }
+
     /// Returns the parameters in which the instances of a protocol differ: all but its lifetime and its actor system.
     ///
     /// `Subscriber<u8>` is an instance of `Subscriber<E>`. An impl has no such parameters.
@@ -69,6 +79,8 @@ pub(crate) struct Implementation {
     pub(crate) condition: Option<CfgCondition>,
     /// `true` if one type of actor implements many instances of a generic protocol, as in `impl<E> Sink<E> for Log`.
     pub(crate) is_open: bool,
+    /// `true` if a method of this impl takes `&mut self`, and has no `#[cfg]`.
+    pub(crate) is_exclusive: bool,
 }
 
 /// A method that the runtime calls.
@@ -78,6 +90,8 @@ pub(crate) struct Hook {
     pub(crate) asynchronous: bool,
     /// `true` under `#[on_stop(always)]`.
     pub(crate) is_always: bool,
+    /// `true` if it takes `&mut self`.
+    pub(crate) is_exclusive: bool,
     pub(crate) arguments: Vec<HookArgument>,
 }
 

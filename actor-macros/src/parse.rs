@@ -240,8 +240,13 @@ pub(crate) fn implementation(
         errors.add(syn::Error::new(option, message));
         return None;
     }
+    let is_exclusive = item.items.iter().any(|item| match item {
+        ImplItem::Fn(function) => tokens::takes_mut_self(&function.sig) && attr::condition(&function.attrs).is_none(),
+        _ => false,
+    });
     Some(Implementation {
         is_open,
+        is_exclusive,
         protocol: parse_quote!(dyn #protocol),
         ty: (*item.self_ty).clone(),
         ident,

@@ -243,3 +243,9 @@ impl TypeWriter {
         self.out.strip_suffix(word).is_some_and(|rest| !rest.ends_with(|c: char| c.is_alphanumeric() || c == '_'))
     }
 }
+
+/// Returns `true` if a function takes `&mut self`.
+pub(crate) fn takes_mut_self(signature: &syn::Signature) -> bool {
+    let receiver = signature.receiver().map(|receiver| &receiver.kind);
+    matches!(receiver, Some(syn::ReceiverKind::Reference(_, _, Some(_))))
+}

@@ -20,7 +20,7 @@ mod greeter_api {
     #[distributed_actor]
     pub trait Greeter {
         /// Greets one person.
-        async fn hello(&mut self, name: String) -> String;
+        async fn hello(&self, name: String) -> String;
     }
 }
 
@@ -33,7 +33,7 @@ mod server {
 
     #[distributed_actor]
     impl Greeter for Polite {
-        async fn hello(&mut self, name: String) -> String {
+        async fn hello(&self, name: String) -> String {
             format!("Good evening, {name}.")
         }
     }
@@ -53,7 +53,7 @@ mod server {
 
     #[distributed_actor]
     impl Greeter for Loud {
-        async fn hello(&mut self, name: String) -> String {
+        async fn hello(&self, name: String) -> String {
             vec![format!("{name}!"); self.times].join(" ")
         }
     }

@@ -73,7 +73,7 @@ async fn keep_accounts(address: &str, folder: &str) -> Result<(), Box<dyn Error>
         .trust(|_| true) // the branches and the customer
         .listen(address)
         .join(None::<&str>)
-        .entities::<Account>(FileStore::open(folder)?)
+        .entities::<Account>("Account", FileStore::open(folder)?)
         .start()
         .await?;
     println!("{}", node.address());

@@ -74,7 +74,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// Runs the bank.
 async fn serve(folder: &str, address: &str) -> Result<(), Box<dyn std::error::Error>> {
     let accounts = Entities::new(FileStore::open(folder)?).open_to_guests().guest_methods(["deposit", "balance"]);
-    let node = Node::builder().listen(address).entities::<Account>(accounts).start().await?;
+    let node = Node::builder().listen(address).entities::<Account>("Account", accounts).start().await?;
     println!("{}", node.address());
     std::future::pending().await
 }

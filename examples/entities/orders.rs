@@ -75,8 +75,8 @@ async fn run() -> Result<(), Box<dyn Error>> {
     // The environment replaces the address, and adds certificates, the other members, and the names to trust.
     let builder = builder.from_env("ORDERS")?;
     let builder = match env::var("DATABASE_URL") {
-        Ok(address) => builder.entities::<Order>(PostgresStore::connect(&address).await?),
-        Err(_) => builder.entities::<Order>(MemoryStore::new()),
+        Ok(address) => builder.entities::<Order>("Order", PostgresStore::connect(&address).await?),
+        Err(_) => builder.entities::<Order>("Order", MemoryStore::new()),
     };
     let node = builder.start().await?;
     node.register("orders", &node.spawn(Orders))?;

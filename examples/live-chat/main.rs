@@ -13,7 +13,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let is_trial = std::env::var_os("EXAMPLES_END").is_some();
     let scratch = std::env::temp_dir().join(format!("live-chat-{}", std::process::id()));
     let (folder, port) = if is_trial { (scratch, 0) } else { ("live-chat.data".into(), 8080) };
-    let node = Node::builder().entities::<chat::Room>(FileStore::open(&folder)?).start().await?;
+    let node = Node::builder().entities::<chat::Room>("Room", FileStore::open(&folder)?).start().await?;
     let server = axum::serve(TcpListener::bind(("127.0.0.1", port)).await?, chat::routes(&node)?);
     println!("Open http://127.0.0.1:8080 in two windows. Press Ctrl+C to stop.");
     if !is_trial {

@@ -78,36 +78,36 @@ struct Clerk {
 #[distributed_actor]
 impl Clerk {
     #[local]
-    fn work(&mut self, block: Option<Block>) {
+    fn work(&self, block: Option<Block>) {
         self.runs.fetch_add(1, SeqCst);
         wait_at(block);
     }
 
     #[local]
-    async fn work_later(&mut self, block: Option<Block>) {
+    async fn work_later(&self, block: Option<Block>) {
         task::yield_now().await;
         self.work(block);
     }
 
     #[local]
-    fn send_to_self_and_work(&mut self, block: Option<Block>, #[ctx] ctx: &Context<Self>) {
+    fn send_to_self_and_work(&self, block: Option<Block>, #[ctx] ctx: &Context<Self>) {
         ctx.actor_ref().work(None).send().unwrap();
         wait_at(block);
     }
 
     #[local]
-    fn pass_on(&mut self, to: ActorRef<Clerk>, block: Option<Block>) {
+    fn pass_on(&self, to: ActorRef<Clerk>, block: Option<Block>) {
         to.work(block).send().unwrap();
     }
 
     #[local]
-    async fn wait(&mut self, gate: oneshot::Receiver<()>) {
+    async fn wait(&self, gate: oneshot::Receiver<()>) {
         let _ = gate.await;
     }
 
     /// Is never short.
     #[local]
-    fn run_slowly(&mut self, run: Box<dyn FnOnce() + Send>) {
+    fn run_slowly(&self, run: Box<dyn FnOnce() + Send>) {
         thread::sleep(MS);
         run();
     }
@@ -118,12 +118,12 @@ impl Clerk {
     }
 
     #[local]
-    fn compute(&mut self) {
+    fn compute(&self) {
         thread::sleep(MS);
     }
 
     #[local]
-    fn drain(&mut self) -> usize {
+    fn drain(&self) -> usize {
         drain()
     }
 

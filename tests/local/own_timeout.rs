@@ -14,7 +14,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 #[distributed_actor]
 trait Script {
-    async fn run(&mut self, time: Duration);
+    async fn run(&self, time: Duration);
 }
 
 #[derive(Clone)]
@@ -23,31 +23,31 @@ struct Engine;
 #[distributed_actor]
 impl Engine {
     #[distributed]
-    fn time_left(&mut self, #[ctx] ctx: &Context<Self>) -> Duration {
+    fn time_left(&self, #[ctx] ctx: &Context<Self>) -> Duration {
         Instant::from_std(ctx.deadline().unwrap()) - Instant::now()
     }
 
     #[distributed]
-    async fn time_left_after_await(&mut self, #[ctx] ctx: &Context<Self>) -> Duration {
+    async fn time_left_after_await(&self, #[ctx] ctx: &Context<Self>) -> Duration {
         tokio::task::yield_now().await;
         self.time_left(ctx)
     }
 
     #[distributed]
-    async fn time_for_stream(&mut self, items: Streaming<u8>, #[ctx] ctx: &Context<Self>) -> Duration {
+    async fn time_for_stream(&self, items: Streaming<u8>, #[ctx] ctx: &Context<Self>) -> Duration {
         items.count().await;
         self.time_left(ctx)
     }
 
     #[distributed]
-    async fn time_left_of(&mut self, other: ActorRef<Engine>) -> Duration {
+    async fn time_left_of(&self, other: ActorRef<Engine>) -> Duration {
         other.time_left().await.unwrap()
     }
 }
 
 #[distributed_actor]
 impl Script for Engine {
-    async fn run(&mut self, time: Duration) {
+    async fn run(&self, time: Duration) {
         sleep(time).await;
     }
 }

@@ -45,42 +45,42 @@ struct Writer {
 #[distributed_actor]
 impl Writer {
     #[distributed]
-    fn write(&mut self) {}
+    fn write(&self) {}
 
     #[local]
-    fn bear(&mut self, child: Writer, #[ctx] ctx: &Context<Self>) -> ActorRef<Writer> {
+    fn bear(&self, child: Writer, #[ctx] ctx: &Context<Self>) -> ActorRef<Writer> {
         ctx.spawn(child)
     }
 
     #[distributed]
-    async fn wait_for(&mut self, other: ActorRef<Worker>, time: Duration) {
+    async fn wait_for(&self, other: ActorRef<Worker>, time: Duration) {
         other.sleep(time).await.unwrap();
     }
 
     #[distributed]
-    async fn take(&mut self, time: Duration) {
+    async fn take(&self, time: Duration) {
         sleep(time).await;
     }
 
     #[distributed]
-    async fn stop_other(&mut self, other: ActorRef<Writer>) {
+    async fn stop_other(&self, other: ActorRef<Writer>) {
         other.stop().await;
     }
 
     /// Nothing but a change of `is_stopping` wakes this.
     #[distributed]
-    async fn serve(&mut self, #[ctx] ctx: &Context<Self>) {
+    async fn serve(&self, #[ctx] ctx: &Context<Self>) {
         std::future::poll_fn(|_| if ctx.is_stopping() { ().into() } else { std::task::Poll::Pending }).await;
     }
 
     #[distributed]
-    async fn shut_down(&mut self, #[ctx] ctx: &Context<Self>) -> bool {
+    async fn shut_down(&self, #[ctx] ctx: &Context<Self>) -> bool {
         ctx.system().shutdown().await;
         ctx.is_stopping()
     }
 
     #[distributed]
-    fn link(&mut self, other: ActorRef<Worker>, #[ctx] ctx: &Context<Self>) {
+    fn link(&self, other: ActorRef<Worker>, #[ctx] ctx: &Context<Self>) {
         ctx.link(&other);
     }
 

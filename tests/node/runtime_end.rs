@@ -33,7 +33,7 @@ struct Sleeper(Arc<AtomicUsize>);
 #[distributed_actor]
 impl Sleeper {
     #[distributed]
-    async fn hang(&mut self) {
+    async fn hang(&self) {
         self.0.fetch_add(1, SeqCst);
         pending().await
     }

@@ -51,7 +51,7 @@ impl Diary {
 }
 
 async fn diary() -> (Node, ActorRef<Diary>) {
-    let node = Node::builder().entities::<Diary>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Diary>("Diary", MemoryStore::new()).start().await.unwrap();
     let diary = node.entity::<Diary>("anna");
     diary.write().await.unwrap();
     (node, diary)
@@ -115,7 +115,7 @@ impl Job {
 
 #[tokio::test(start_paused = true)]
 async fn a_child_reports_to_an_entity_whose_state_ends_meanwhile() {
-    let node = Node::builder().entities::<Employer>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Employer>("Employer", MemoryStore::new()).start().await.unwrap();
     let employer = node.entity::<Employer>("a");
     employer.begin_job_and_rest().await.unwrap();
     sleep(6 * SECOND).await;

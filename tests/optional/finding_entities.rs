@@ -41,7 +41,7 @@ async fn other_peers(network: &Network, client: &Node, count: usize) -> Vec<Node
 async fn time_after_restart(seed: u64, peer_count: usize) -> Duration {
     let network = Network::seeded(seed);
     let store = MemoryStore::new();
-    let host = network.node_with(|node| node.entities::<Tally>(store.clone())).await;
+    let host = network.node_with(|node| node.entities::<Tally>("Tally", store.clone())).await;
     let client = network.node().await;
     let tally = client.entity::<Tally>("a");
     tally.add().await.unwrap();
@@ -50,7 +50,7 @@ async fn time_after_restart(seed: u64, peer_count: usize) -> Duration {
     sleep(Duration::from_secs(1)).await;
     tally.add().send().unwrap();
     sleep(Duration::from_secs(3)).await;
-    let _host = network.restart_with(&host, |node| node.entities::<Tally>(store)).await;
+    let _host = network.restart_with(&host, |node| node.entities::<Tally>("Tally", store)).await;
     let restarted = Instant::now();
     assert_eq!(tally.add().await, Ok(3), "seed {seed}, {peer_count} peers");
     restarted.elapsed()
@@ -72,7 +72,7 @@ async fn a_client_finds_the_host_among_many_peers_at_once_and_asks_only_it_for_f
     let network = Network::seeded(1);
     let client = network.node().await;
     let peers = other_peers(&network, &client, 30).await;
-    let host = network.node_with(|node| node.entities::<Tally>(MemoryStore::new())).await;
+    let host = network.node_with(|node| node.entities::<Tally>("Tally", MemoryStore::new())).await;
     client.connect(host.address()).await.unwrap();
     let began = Instant::now();
     assert!(!client.delete_entity::<Tally>("a").await.unwrap());
@@ -111,12 +111,12 @@ async fn the_drain_of_a_host_does_not_use_up_the_time_of_a_message() {
     for peer_count in [0, 3] {
         let network = Network::seeded(1);
         let store = MemoryStore::new();
-        let host = network.node_with(|node| node.entities::<Tally>(store.clone())).await;
+        let host = network.node_with(|node| node.entities::<Tally>("Tally", store.clone())).await;
         let client = network.node().await;
         let _peers = other_peers(&network, &client, peer_count).await;
         let tally = send_during_drain(&host, &client).await;
         sleep(Duration::from_secs(6)).await;
-        let _host = network.restart_with(&host, |node| node.entities::<Tally>(store)).await;
+        let _host = network.restart_with(&host, |node| node.entities::<Tally>("Tally", store)).await;
         assert_eq!(tally.add().await, Ok(3), "{peer_count} peers");
         assert_eq!(client.dead_letters(), 0, "{peer_count} peers");
     }
@@ -133,7 +133,7 @@ async fn check_dead_letter_in_ten_seconds(client: &Node, case: &str) {
 #[tokio::test(start_paused = true)]
 async fn a_message_is_a_dead_letter_if_its_host_does_not_return_after_a_drain() {
     let network = Network::seeded(1);
-    let host = network.node_with(|node| node.entities::<Tally>(MemoryStore::new())).await;
+    let host = network.node_with(|node| node.entities::<Tally>("Tally", MemoryStore::new())).await;
     let client = network.node().await;
     let _tally = send_during_drain(&host, &client).await;
     check_dead_letter_in_ten_seconds(&client, "a client").await;
@@ -145,7 +145,7 @@ async fn the_message_of_a_member_also_waits_from_the_end_of_the_drain() {
         let network = Network::seeded(seed);
         let mut store = Some(MemoryStore::new());
         let host_first = |node: NodeBuilder| match store.take() {
-            Some(store) => node.entities::<Tally>(store),
+            Some(store) => node.entities::<Tally>("Tally", store),
             None => node,
         };
         let members: [Node; 4] = network.cluster(host_first).await;
@@ -159,7 +159,7 @@ async fn a_message_waits_only_a_minute_for_a_host_that_is_stuck() {
     let network = Network::seeded(1);
     let mut limits = Limits::default();
     limits.drain_time_max = Duration::from_secs(600);
-    let host = network.node_with(|node| node.limits(limits).entities::<Tally>(MemoryStore::new())).await;
+    let host = network.node_with(|node| node.limits(limits).entities::<Tally>("Tally", MemoryStore::new())).await;
     let client = network.node().await;
     let tally = client.entity::<Tally>("a");
     let call = tally.work(Duration::from_secs(500)).timeout(Duration::from_secs(600));

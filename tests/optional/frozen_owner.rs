@@ -27,7 +27,7 @@ impl Tally {
 async fn a_frozen_node_wakes_as_the_owner_of_an_entity_that_has_moved_and_loses_no_change() {
     let network = Network::seeded(3);
     let store = MemoryStore::new();
-    let nodes: [Node; 3] = network.cluster(|node| node.entities::<Tally>(store.clone())).await;
+    let nodes: [Node; 3] = network.cluster(|node| node.entities::<Tally>("Tally", store.clone())).await;
     let tallies = nodes.each_ref().map(|node| node.entity::<Tally>("a"));
     for tally in &tallies {
         tally.add(1).await.unwrap();

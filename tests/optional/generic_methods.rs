@@ -37,7 +37,7 @@ impl Diary {
 #[tokio::test(start_paused = true)]
 async fn posts_live_values_and_keys_tell_the_instances_apart() {
     let network = Network::seeded(1);
-    let server = network.node_with(|node| node.entities::<Diary>(MemoryStore::new())).await;
+    let server = network.node_with(|node| node.entities::<Diary>("Diary", MemoryStore::new())).await;
     let diary = server.entity::<Diary>("a");
     let mut values = diary.joined(' ').live().await.unwrap();
     server.entity::<Diary>("b").pass_on("a".into()).await.unwrap();

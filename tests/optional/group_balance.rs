@@ -127,7 +127,7 @@ impl Harbour {
 
 #[tokio::test(start_paused = true)]
 async fn an_entity_that_joins_as_it_starts_keeps_one_share_over_its_loads() {
-    let node = Node::builder().entities::<Harbour>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Harbour>("Harbour", MemoryStore::new()).start().await.unwrap();
     let harbour = node.entity::<Harbour>("a");
     for _ in 0..3 {
         harbour.dock().await.unwrap();

@@ -47,7 +47,9 @@ async fn a_guest_calls_and_watches_only_open_entities_and_operates_none() {
     let network = Network::seeded(1);
     let store = MemoryStore::new();
     let open = Entities::new(store.clone()).open_to_guests().guest_methods(["bump", "count", "reaches"]);
-    let server = network.node_with(|node| node.guests().entities::<Board>(open).entities::<Vault>(store)).await;
+    let server = network
+        .node_with(|node| node.guests().entities::<Board>("Board", open).entities::<Vault>("Vault", store))
+        .await;
     let guest = network.node().await;
     let board = guest.entity::<Board>("a");
     let vault = guest.entity::<Vault>("a");
@@ -108,7 +110,7 @@ impl Room {
 async fn a_stored_callback_reaches_its_guest_and_no_later_one_with_its_id() {
     let network = Network::seeded(1);
     let open = Entities::new(MemoryStore::new()).open_to_guests().guest_methods(["join"]);
-    let server = network.node_with(|node| node.guests().entities::<Room>(open)).await;
+    let server = network.node_with(|node| node.guests().entities::<Room>("Room", open)).await;
     let anna = network.node().await;
     let room = server.entity::<Room>("a");
     let screen = anna.spawn(Screen);
@@ -134,7 +136,7 @@ async fn a_stored_callback_reaches_its_guest_and_no_later_one_with_its_id() {
 async fn a_call_that_takes_effect_once_gives_its_reference_after_a_reset_and_has_none_of_the_programs_keys() {
     let network = Network::seeded(1);
     let open = Entities::new(MemoryStore::new()).open_to_guests().guest_methods(["slowly"]);
-    let server = network.node_with(|node| node.guests().entities::<Room>(open)).await;
+    let server = network.node_with(|node| node.guests().entities::<Room>("Room", open)).await;
     let guest = network.node().await;
     let here = server.entity::<Room>("a");
     let screen = server.spawn(Screen);
@@ -153,7 +155,7 @@ async fn a_call_that_takes_effect_once_gives_its_reference_after_a_reset_and_has
 async fn a_guest_that_chooses_the_ids_of_its_calls_neither_blocks_nor_erases_a_key_of_the_program() {
     let network = Network::seeded(1);
     let open = Entities::new(MemoryStore::new()).open_to_guests().guest_methods(["bump"]);
-    let server = network.node_with(|node| node.guests().entities::<Board>(open)).await;
+    let server = network.node_with(|node| node.guests().entities::<Board>("Board", open)).await;
     let guest = network.node().await;
     let here = server.entity::<Board>("a");
     let board = guest.entity::<Board>("a");

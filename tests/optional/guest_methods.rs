@@ -100,7 +100,8 @@ fn check_refused<T: std::fmt::Debug>(result: Result<T, impl Into<SystemError>>) 
 #[tokio::test(start_paused = true)]
 async fn a_guest_reaches_an_unlisted_method_in_no_way() {
     let network = Network::seeded(1);
-    let server = network.node_with(|node| node.guests().entities::<Account>(open().guest_methods(LISTED))).await;
+    let server =
+        network.node_with(|node| node.guests().entities::<Account>("Account", open().guest_methods(LISTED))).await;
     let guest = network.node().await;
     let anna = guest.entity::<Account>("anna");
     let lent = anna.neighbour().await.unwrap();
@@ -133,7 +134,7 @@ async fn a_guest_reaches_an_unlisted_method_in_no_way() {
 #[tokio::test(start_paused = true)]
 async fn a_trusted_peer_calls_unlisted_methods() {
     let network = Network::seeded(1);
-    let _server = network.node_with(|node| node.entities::<Account>(open().guest_methods(LISTED))).await;
+    let _server = network.node_with(|node| node.entities::<Account>("Account", open().guest_methods(LISTED))).await;
     let account = network.node().await.entity::<Account>("anna");
     assert_eq!(account.deposit(1).await, Ok(()));
     assert_eq!(account.secret().await, Ok(1));
@@ -143,7 +144,7 @@ async fn a_trusted_peer_calls_unlisted_methods() {
 async fn a_method_of_a_generic_protocol_is_listed_with_its_trait() {
     let network = Network::seeded(1);
     let mirrors = open().guest_methods(["Echo::echo"]);
-    let server = network.node_with(|node| node.guests().entities::<Mirror>(mirrors)).await;
+    let server = network.node_with(|node| node.guests().entities::<Mirror>("Mirror", mirrors)).await;
     let _served: ActorRef<dyn Echo<u8>> = server.entity::<Mirror>("a").into();
     let guest = network.node().await;
     let mirror: ActorRef<dyn Echo<u8>> = guest.entity::<Mirror>("a").into();
@@ -164,7 +165,7 @@ async fn a_list_that_is_missing_or_wrong_fails_the_start() {
         (Entities::new(MemoryStore::new()).guest_methods(["balance"]), "without `open_to_guests()`"),
     ];
     for (accounts, cure) in cases {
-        let error = Node::builder().entities::<Account>(accounts).start().await.unwrap_err().to_string();
+        let error = Node::builder().entities::<Account>("Account", accounts).start().await.unwrap_err().to_string();
         assert!(error.contains("entities `Account`") && error.contains(cure), "{error}");
     }
 }

@@ -72,7 +72,7 @@ impl Shop {
 async fn start_shop(network: &Network) -> Node {
     let store = MemoryStore::new();
     let open = Entities::new(store.clone()).open_to_guests().guest_methods(["set", "visit", "pay", "fill"]);
-    network.node_with(|node| node.guests().entities::<Shop>(open).entities::<Account>(store)).await
+    network.node_with(|node| node.guests().entities::<Shop>("Shop", open).entities::<Account>("Account", store)).await
 }
 
 async fn enter(network: &Network, server: &Node) -> (Node, ActorRef<Shop>) {
@@ -175,7 +175,7 @@ async fn a_repeated_result_gives_a_guest_its_references_again() {
 #[tokio::test(start_paused = true)]
 async fn a_repeated_reference_keeps_its_actor_alive_for_a_trusted_peer() {
     let network = Network::seeded(1);
-    let server = network.node_with(|node| node.entities::<Shop>(MemoryStore::new())).await;
+    let server = network.node_with(|node| node.entities::<Shop>("Shop", MemoryStore::new())).await;
     let client = network.node().await;
     let here = server.entity::<Shop>("main");
     let shop = client.entity::<Shop>("main");
@@ -196,7 +196,7 @@ async fn an_entity_on_another_member_is_refused_at_once_until_the_guest_connects
     for number in 0..2 {
         let open = Entities::new(store.clone()).open_to_guests().guest_methods(["set", "visit", "pay", "fill"]);
         let build = |node: distributed_actor::NodeBuilder| {
-            node.guests().listen(format!("sim://member{number}")).join(["sim://member0"]).entities::<Shop>(open)
+            node.guests().listen(format!("sim://member{number}")).join(["sim://member0"]).entities::<Shop>("Shop", open)
         };
         members.push(network.node_with(build).await);
     }

@@ -80,7 +80,7 @@ async fn start(build: impl FnOnce(NodeBuilder) -> NodeBuilder) -> (Node, ActorRe
         "statement",
         "payments",
     ]);
-    let server = build(Node::builder().listen("mem://?").entities::<Wallet>(wallets)).start().await.unwrap();
+    let server = build(Node::builder().listen("mem://?").entities::<Wallet>("Wallet", wallets)).start().await.unwrap();
     let client = Node::builder().start().await.unwrap();
     client.connect(server.address()).await.unwrap();
     (server, client.entity("shared"))
@@ -119,7 +119,7 @@ async fn an_idempotency_key_belongs_to_the_user_who_is_named_last() {
             "statement",
             "payments",
         ]);
-        let builder = Node::builder().listen("mem://?").entities::<Wallet>(wallets).admit(move |call| {
+        let builder = Node::builder().listen("mem://?").entities::<Wallet>("Wallet", wallets).admit(move |call| {
             let (user, _) = call.credential().and_then(|token| token.split_once('.')).ok_or("log in")?;
             Ok::<_, &str>(call.user(if has_interceptor { "anybody" } else { user }))
         });
@@ -229,7 +229,7 @@ async fn both_sides_see_the_key_of_an_entity() {
 
 #[tokio::test(start_paused = true)]
 async fn the_reference_of_a_local_entity_intercepts_all_kinds_of_calls() {
-    let node = Node::builder().entities::<Wallet>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Wallet>("Wallet", MemoryStore::new()).start().await.unwrap();
     let calls = Arc::default();
     let wallet = ActorRef::with_interceptor(&node.entity::<Wallet>("own"), note(&calls));
     wallet.pay(1).send().unwrap();
@@ -249,7 +249,7 @@ async fn the_calls_of_a_reference_with_an_interceptor_follow_entities_that_leave
     let network = Network::seeded(1);
     network.latency(Duration::from_millis(5));
     let store = MemoryStore::new();
-    let [first] = network.cluster(|builder| builder.entities::<Wallet>(store.clone())).await;
+    let [first] = network.cluster(|builder| builder.entities::<Wallet>("Wallet", store.clone())).await;
     let refer = |key| ActorRef::with_interceptor(&first.entity::<Wallet>(format!("wallet {key}")), token("none"));
     let wallets: Vec<_> = (0..10).map(refer).collect();
     let calls = futures::future::join_all(wallets.iter().map(|wallet| async move {
@@ -260,8 +260,9 @@ async fn the_calls_of_a_reference_with_an_interceptor_follow_entities_that_leave
     }));
     let join_and_leave = async {
         sleep(SECOND).await;
-        let second =
-            network.node_with(|builder| builder.join([first.address()]).entities::<Wallet>(store.clone())).await;
+        let second = network
+            .node_with(|builder| builder.join([first.address()]).entities::<Wallet>("Wallet", store.clone()))
+            .await;
         sleep(8 * SECOND).await;
         assert!(loaded(&second) > 0);
         second.shutdown().await;
@@ -290,7 +291,7 @@ async fn a_live_value_keeps_the_pause_of_a_rate_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn a_guarded_reference_to_an_entity_of_this_node_cannot_be_encoded() {
-    let node = Node::builder().entities::<Wallet>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Wallet>("Wallet", MemoryStore::new()).start().await.unwrap();
     let wallet = node.entity::<Wallet>("anna");
     serde_json::to_string(&wallet).unwrap();
     let error = serde_json::to_string(&ActorRef::with_interceptor(&wallet, log_in)).unwrap_err();

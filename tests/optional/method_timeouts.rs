@@ -95,10 +95,21 @@ fn seconds_left(ctx: &Context<Index>) -> u64 {
     (ctx.deadline().unwrap() - now()).as_secs_f64().round() as u64
 }
 
+#[derive(Clone)]
+struct Copier;
+
+#[distributed_actor]
+impl Copier {
+    #[distributed(timeout = Duration::from_secs(300))]
+    fn long(&self, #[ctx] ctx: &Context<Self>) -> u64 {
+        (ctx.deadline().unwrap() - now()).as_secs_f64().round() as u64
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_call_has_the_timeout_of_its_method_unless_its_caller_sets_one() {
     let network = Network::seeded(1);
-    let server = network.node_with(|node| node.entities::<Index>(MemoryStore::new())).await;
+    let server = network.node_with(|node| node.entities::<Index>("timed::Index", MemoryStore::new())).await;
     let client = network.node().await;
     let local = server.spawn(Index::default());
     server.register("index", &local).unwrap();
@@ -106,7 +117,6 @@ async fn a_call_has_the_timeout_of_its_method_unless_its_caller_sets_one() {
     for index in [
         local,
         server.spawn_with(Index::default(), SpawnOptions::new().call_timeout(30 * SECOND)),
-        server.spawn_cloned(Index::default()),
         server.spawn_pool(2, Index::default),
         standalone::spawn(Index::default()),
         server.entity("a"),
@@ -130,6 +140,7 @@ async fn a_call_has_the_timeout_of_its_method_unless_its_caller_sets_one() {
         assert!(matches!(system(index.rest().await), SystemError::Deadline { .. }));
         assert_eq!(begun.elapsed().as_secs(), 1);
     }
+    assert_eq!(server.spawn_cloned(Copier).long().await, Ok(300));
     let mut values = server.entity::<Index>("c").long().live().await.unwrap();
     assert_eq!(values.next().await, Some(Ok(300)));
 }

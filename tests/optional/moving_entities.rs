@@ -26,7 +26,7 @@ async fn each_call_of_an_entity_that_moves_is_counted_once() {
     let network = Network::seeded(1);
     network.latency(Duration::from_millis(5));
     let store = MemoryStore::new();
-    let hosts: [_; 2] = network.cluster(|builder| builder.entities::<Mover>(store.clone())).await;
+    let hosts: [_; 2] = network.cluster(|builder| builder.entities::<Mover>("Mover", store.clone())).await;
     let client = network.node().await;
     let movers: Vec<ActorRef<Mover>> = (0..10).map(|key| client.entity(format!("mover {key}"))).collect();
     let calls = async {

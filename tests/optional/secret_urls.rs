@@ -161,7 +161,7 @@ fn backends(node: &Node) -> [(ActorRef<Worker>, ActorRef<Worker>); 2] {
 #[tokio::test(start_paused = true)]
 async fn a_reference_leaves_its_node_without_the_secrets_of_its_addresses() {
     let server = Node::builder().listen("mem://?").trust(|_| true).transport(Quoting);
-    let server = server.entities::<Keeper>(MemoryStore::new()).start().await.unwrap();
+    let server = server.entities::<Keeper>("Keeper", MemoryStore::new()).start().await.unwrap();
     let client = Node::builder().trust(|_| true).transport(Quoting).start().await.unwrap();
     let keeper = server.spawn(Keeper::default());
     server.register("keeper", &keeper).unwrap();
@@ -183,7 +183,8 @@ async fn a_reference_leaves_its_node_without_the_secrets_of_its_addresses() {
 #[tokio::test(start_paused = true)]
 async fn a_reference_keeps_its_secrets_within_its_node_and_in_a_state() {
     let store = MemoryStore::new();
-    let start = async || Node::builder().transport(Quoting).entities::<Keeper>(store.clone()).start().await.unwrap();
+    let start =
+        async || Node::builder().transport(Quoting).entities::<Keeper>("Keeper", store.clone()).start().await.unwrap();
     for kind in 0..2 {
         let node = start().await;
         let secret = backends(&node)[kind].0.clone();

@@ -57,8 +57,9 @@ impl Plug {
 /// Returns two hosts, a member that hosts nothing, and a client.
 async fn nodes(network: &Network, store: &MemoryStore) -> [Node; 4] {
     let mut hosts = 0..2;
-    let [one, other, member] =
-        network.cluster(|node| if hosts.next().is_some() { node.entities::<Lamp>(store.clone()) } else { node }).await;
+    let [one, other, member] = network
+        .cluster(|node| if hosts.next().is_some() { node.entities::<Lamp>("Lamp", store.clone()) } else { node })
+        .await;
     [one, other, member, network.node().await]
 }
 
@@ -103,7 +104,7 @@ async fn a_stop_follows_an_entity_that_has_moved_since_the_last_call() {
     for lamp in &lamps {
         lamp.switch().await.unwrap();
     }
-    let new = network.node_with(|node| node.join([one.address().clone()]).entities::<Lamp>(store)).await;
+    let new = network.node_with(|node| node.join([one.address().clone()]).entities::<Lamp>("Lamp", store)).await;
     sleep(10 * SECOND).await;
     let mut moved = 0;
     for (key, lamp) in lamps.iter().enumerate() {
@@ -147,7 +148,8 @@ async fn a_link_to_an_entity_on_another_node_fails_with_that_reason() {
 async fn a_stop_of_an_entity_that_its_node_refuses_says_so_and_unloads_nothing() {
     let network = Network::seeded(6);
     let lamps = Entities::<Lamp>::new(MemoryStore::new());
-    let _host = network.node_with(|node| node.authorize(|_, method| method.method() != "stop").entities(lamps)).await;
+    let _host =
+        network.node_with(|node| node.authorize(|_, method| method.method() != "stop").entities("Lamp", lamps)).await;
     let client = network.node().await;
     let lamp = client.entity::<Lamp>("hall");
     lamp.switch().await.unwrap();

@@ -83,7 +83,8 @@ async fn check_entities(ways: impl Iterator<Item = Way>, sides: &[Owner]) {
     let mut wrong = Vec::new();
     for way in ways {
         for (side, trust) in settings().filter(|(side, _)| sides.contains(side)) {
-            let scene = Scene::connect(&way, side, trust, |node| node.entities::<Vault>(MemoryStore::new())).await;
+            let scene =
+                Scene::connect(&way, side, trust, |node| node.entities::<Vault>("Vault", MemoryStore::new())).await;
             let owner = &scene.owner.node;
             let peer = &scene.peer.node;
             // A relayed connection is made by its first call.
@@ -223,7 +224,7 @@ async fn a_refused_member_is_reported_on_both_sides_whichever_lacks_trust() {
 async fn a_node_that_trusts_the_host_of_its_entities_asks_no_other_server_for_them() {
     for seed in 0..8 {
         let network = Network::seeded(seed);
-        let host = |builder: NodeBuilder| builder.entities::<Vault>(MemoryStore::new());
+        let host = |builder: NodeBuilder| builder.entities::<Vault>("Vault", MemoryStore::new());
         let bank = network.node_with(host).await;
         let other = network.node_with(host).await;
         let trusted = bank.id();

@@ -47,7 +47,7 @@ async fn server() -> Node {
         .open_to_guests()
         .guest_methods(["order", "order_slowly", "present"])
         .keys_max(KEYS_MAX);
-    Node::builder().entities::<Account>(accounts).start().await.unwrap()
+    Node::builder().entities::<Account>("Account", accounts).start().await.unwrap()
 }
 
 /// Connects a client as a guest, with a user or without one.

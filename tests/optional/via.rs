@@ -96,7 +96,7 @@ async fn an_entity_stores_it() {
     let store = MemoryStore::new();
     for length in 1..=2 {
         let network = Network::seeded(length);
-        let node = network.node_with(|node| node.entities::<Shelf>(store.clone())).await;
+        let node = network.node_with(|node| node.entities::<Shelf>("via::Shelf", store.clone())).await;
         let shelf = node.entity::<Shelf>("a");
         shelf.put(order(20)).await.unwrap();
         assert_eq!(shelf.all().await.unwrap().try_collect::<Vec<_>>().await.unwrap(), vec![order(20); length as usize]);

@@ -39,7 +39,7 @@ fn a_call_of_an_entity_counts_once_and_its_span_has_the_error_of_the_store() {
     observed(async |observer| {
         for is_remote in [false, true] {
             let store = Switched::default();
-            let builder = listening("shop").entities::<Order>(Entities::new(store.clone()));
+            let builder = listening("shop").entities::<Order>("Order", Entities::new(store.clone()));
             let server = builder.propagate_traces(observer.clone()).start().await.unwrap();
             let client = listening("client").join([server.address()]).start().await.unwrap();
             let node = if is_remote { &client } else { &server };

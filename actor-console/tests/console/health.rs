@@ -192,7 +192,7 @@ fn a_problem_that_lasts_is_logged_once_a_minute() {
 fn a_store_that_is_down_is_noticed_without_calls() {
     with_log(true, async |log| {
         let store = Switched::default();
-        let node = Node::builder().entities::<Order>(store.clone()).start().await.unwrap();
+        let node = Node::builder().entities::<Order>("Order", store.clone()).start().await.unwrap();
         for outage in 1..=2 {
             sleep(Duration::from_secs(20)).await;
             assert_eq!(node.health(), []);
@@ -236,7 +236,7 @@ fn another_cluster_is_noticed_without_further_calls_but_a_crashed_predecessor_is
     with_log(true, async |log| {
         let store = Switched::default();
         let start = async || {
-            let node = Node::builder().entities::<Order>(store.clone()).start().await.unwrap();
+            let node = Node::builder().entities::<Order>("Order", store.clone()).start().await.unwrap();
             node.entity::<Order>("7").add("tea".into()).await.unwrap();
             node
         };
@@ -257,7 +257,8 @@ fn a_state_that_cannot_be_read_is_an_error_with_its_type_and_key() {
     with_log(false, async |log| {
         let store = Switched::default();
         let keys: Vec<_> = (0..20).map(|number| format!("anna/{number}\r\nERROR forged")).collect();
-        let newer = Node::builder().entities::<Order>(Entities::new(store.clone()).version(2)).start().await.unwrap();
+        let newer =
+            Node::builder().entities::<Order>("Order", Entities::new(store.clone()).version(2)).start().await.unwrap();
         for key in &keys {
             newer.entity::<Order>(key).add("tea".into()).await.unwrap();
         }

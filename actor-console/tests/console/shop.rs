@@ -95,7 +95,8 @@ pub(crate) fn listening(name: &str) -> NodeBuilder {
 /// Starts a member that hosts orders, and waits until it has joined.
 pub(crate) async fn member(name: &str, store: &Switched, contact: Option<&Node>) -> Node {
     let orders = Entities::new(store.clone()).idle(Duration::from_secs(3600));
-    let node = listening(name).join(contact.map(Node::address)).entities::<Order>(orders).start().await.unwrap();
+    let node =
+        listening(name).join(contact.map(Node::address)).entities::<Order>("Order", orders).start().await.unwrap();
     until(|| node.is_ready() && contact.is_none_or(|contact| contact.cluster().view().get(node.id()).is_some())).await;
     node
 }

@@ -45,8 +45,8 @@ impl Note {
 /// Starts two members that host notes.
 pub(crate) async fn notes(build: impl Fn(NodeBuilder) -> NodeBuilder) -> [Node; 2] {
     let store = MemoryStore::new();
-    let one = build(listening("one")).join(None::<&str>).entities::<Note>(store.clone()).start().await.unwrap();
-    let two = build(listening("two")).join([one.address()]).entities::<Note>(store).start().await.unwrap();
+    let one = build(listening("one")).join(None::<&str>).entities::<Note>("Note", store.clone()).start().await.unwrap();
+    let two = build(listening("two")).join([one.address()]).entities::<Note>("Note", store).start().await.unwrap();
     until(|| [&one, &two].iter().all(|node| node.cluster().view().alive() == 2)).await;
     [one, two]
 }

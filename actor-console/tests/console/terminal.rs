@@ -147,7 +147,7 @@ async fn the_terminal_enters_a_cluster_with_certificates_and_a_secret() {
             .trust(|_| true)
             .transport(TlsTransport::new(ca.tls(name).unwrap()))
             .listen("tls://127.0.0.1:0");
-        let builder = builder.shared_secret([7; 32]).cluster_name("shop").entities::<Order>(store.clone());
+        let builder = builder.shared_secret([7; 32]).cluster_name("shop").entities::<Order>("Order", store.clone());
         builder.join(contact.map(Node::address)).start().await.unwrap()
     };
     let first = start("one", None).await;

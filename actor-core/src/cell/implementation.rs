@@ -1,7 +1,7 @@
 //! Implementations of protocols by actors. Calls through a protocol reach the same actor and the same mailbox.
 
 use std::{
-    any::{Any, TypeId},
+    any::{Any, TypeId, type_name},
     collections::BTreeMap,
     marker::PhantomData,
     sync::{OnceLock, PoisonError, RwLock},
@@ -10,7 +10,7 @@ use std::{
 use super::{ActorCell, MethodTable, ProtocolView, ViewOf, access::TypedActor, protocol_job};
 use crate::{
     ActorSystem, Callable, DistributedActor, Local, MethodInfo, MethodTypes, Protocol,
-    system::{AnyEntry, FindProtocols, protocol::ProtocolSlot},
+    system::{AnyEntry, FindProtocols, cloned_server::refuse_as_cloned_server, protocol::ProtocolSlot},
 };
 
 /// The implementation of one protocol by `A`.
@@ -94,15 +94,29 @@ pub fn implements_protocols<A: DistributedActor>() -> bool {
 /// Returns the methods of `A` that other nodes can call, with those of the protocols that it is known to implement.
 #[must_use]
 pub fn remote_methods_of<A: DistributedActor>() -> Vec<&'static MethodInfo> {
+    remote_entries_of::<A>().map(AnyEntry::called).collect()
+}
+
+pub(crate) fn remote_entries_of<A: DistributedActor>() -> impl Iterator<Item = &'static AnyEntry<A::System>> {
+    entries_of::<A>().filter(|entry| !entry.info.is_local())
+}
+
+/// Returns the methods of `A`, with those of the protocols that it is known to implement.
+fn entries_of<A: DistributedActor>() -> impl Iterator<Item = &'static AnyEntry<A::System>> {
     let own = A::METHODS.iter().map(|entry| &entry.any);
-    let all = own.chain(protocol_entries(Implementation::<A>::all()));
-    all.filter(|entry| !entry.info.is_local()).map(AnyEntry::called).collect()
+    own.chain(protocol_entries(Implementation::<A>::all()))
 }
 
 /// Returns `true` if `A` may implement protocols that are not known before a reference is converted to them.
 #[must_use]
 pub fn has_generic_protocols<A: DistributedActor>() -> bool {
     A::__FIND_PROTOCOLS.is_some() || registered(TypeId::of::<A>()).is_some_and(|registered| registered.is_open)
+}
+
+/// Returns `true` if a method of `A` takes `&mut self`, also in a protocol that it is known to implement.
+pub(crate) fn has_exclusive_method<A: DistributedActor>() -> bool {
+    entries_of::<A>().any(|entry| entry.info.is_exclusive())
+        || registered(TypeId::of::<A>()).is_some_and(|registered| registered.is_exclusive)
 }
 
 type AnyStatic = &'static (dyn Any + Send + Sync);
@@ -113,6 +127,8 @@ struct ActorImplementations {
     known: Vec<AnyStatic>,
     /// `true` if the actor implements all instances of a generic protocol. Each is added when a reference is converted.
     is_open: bool,
+    /// `true` if such an impl has a method with `&mut self`.
+    is_exclusive: bool,
 }
 
 /// Returns the implementations by an actor without generic arguments.
@@ -134,6 +150,7 @@ fn registered(of: TypeId) -> Option<&'static ActorImplementations> {
             of_actor.known.extend(registered.implementation);
             if registered.implementation.is_none() {
                 of_actor.is_open = true;
+                of_actor.is_exclusive |= registered.is_exclusive;
             }
         }
         index
@@ -213,19 +230,21 @@ pub struct RegisteredImplementation {
     actor: fn() -> TypeId,
     /// `None` stands for all instances of a generic protocol.
     implementation: Option<AnyStatic>,
+    /// `true` if the impl for all instances has a method with `&mut self`.
+    is_exclusive: bool,
 }
 
 impl RegisteredImplementation {
     /// Creates the entry of an implementation by `A`.
     #[must_use]
     pub const fn of<A: DistributedActor>(implementation: &'static AnyImplementation<A::System>) -> Self {
-        Self { actor: TypeId::of::<A>, implementation: Some(implementation) }
+        Self { actor: TypeId::of::<A>, implementation: Some(implementation), is_exclusive: false }
     }
 
     /// Creates the entry of an impl by `A` for all instances of a generic protocol.
     #[must_use]
-    pub const fn open<A: 'static>() -> Self {
-        Self { actor: TypeId::of::<A>, implementation: None }
+    pub const fn open<A: 'static>(is_exclusive: bool) -> Self {
+        Self { actor: TypeId::of::<A>, implementation: None, is_exclusive }
     }
 }
 
@@ -236,6 +255,10 @@ impl<A: DistributedActor> Local<A> {
     pub(crate) fn through<P: ?Sized + Protocol<A>>(&self) -> Local<P> {
         if const { A::__FIND_PROTOCOLS.is_some() || P::__INSTANCE.is_some() } {
             Implementation::<A>::add::<P>();
+            // The spawn could not see this impl.
+            if self.0.clones().is_some() && P::CALLED.iter().any(|method| method.is_exclusive()) {
+                refuse_as_cloned_server(type_name::<A>());
+            }
         }
         Local(self.0.clone(), Some(Implementation::<A>::view::<P>))
     }

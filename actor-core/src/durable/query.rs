@@ -69,7 +69,7 @@ impl<M: Method<A>, A: Callable<System: LiveSystem> + ?Sized + 'static> Call<'_, 
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// let node = Node::builder().entities::<Counter>(MemoryStore::new()).start().await?;
+    /// let node = Node::builder().entities::<Counter>("Counter", MemoryStore::new()).start().await?;
     /// let counter = node.entity::<Counter>("visits");
     /// let mut counts = counter.count().live().await?;
     /// assert_eq!(counts.next().await, Some(Ok(0)));

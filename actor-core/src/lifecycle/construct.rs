@@ -1,5 +1,6 @@
 //! Runs constructors, for callers on this node or another one.
 
+use std::any::TypeId;
 use std::{any::Any, fmt, future::poll_fn, mem, sync::Arc, time::Duration};
 
 use actor_wire::{OnDrop, after, decode_arguments, now, now_or_never};
@@ -26,6 +27,7 @@ use crate::{
 pub struct ConstructorEntry<S: ActorSystem> {
     info: &'static MethodInfo,
     types: MethodTypes,
+    actor: fn() -> TypeId,
     construct: Construct<S>,
 }
 
@@ -42,7 +44,7 @@ impl<S: ActorSystem> ConstructorEntry<S> {
     /// Creates the entry of the constructor `M`.
     #[must_use]
     pub const fn of<A: DistributedActor<System = S>, M: Constructor<A>>() -> Self {
-        Self { info: M::INFO, types: constructor_types::<A, M>(), construct: construct::<A, M> }
+        Self { info: M::INFO, types: constructor_types::<A, M>(), actor: TypeId::of::<A>, construct: construct::<A, M> }
     }
 
     /// Returns all constructors of this binary that make actors of this type of system, in no particular order.
@@ -63,6 +65,11 @@ impl<S: ActorSystem> ConstructorEntry<S> {
     #[must_use]
     pub const fn types(&self) -> MethodTypes {
         self.types
+    }
+
+    /// Returns the type of the actors that the constructor makes.
+    pub(crate) fn actor(&self) -> TypeId {
+        (self.actor)()
     }
 
     /// Decodes the arguments, runs the constructor, and passes the new actor's id to `handler`.

@@ -106,6 +106,7 @@ impl<S: ActorSystem> Callable for StreamEnd<S> {
 }
 
 impl<S: ActorSystem> DistributedActor for StreamEnd<S> {
+    type __IsExclusive = crate::system::bare::Flag<true>;
     const METHODS: &'static [Entry<Self>] = &[Entry {
         any: AnyEntry {
             info: MethodInfo::OF_STREAMS,

@@ -79,6 +79,10 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     /// The actor's methods, each at its [`position`](MethodInfo::position).
     const METHODS: &'static [Entry<Self>];
 
+    /// `Flag<true>` if the compiler can see a method that takes `&mut self`: see [`ClonedServer`](crate::ClonedServer).
+    #[doc(hidden)]
+    type __IsExclusive;
+
     /// The name in `#[distributed_actor(name = "..")]`, or else that of the type. `None` without an impl of its own.
     #[doc(hidden)]
     const __NAME: Option<&'static str> = None;
@@ -88,6 +92,9 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     /// `Some(true)` under `#[distributed_actor(complete)]`, and `Some(false)` under `cancellable`.
     #[doc(hidden)]
     const __COMPLETES: Option<bool> = None;
+    /// How the actor is stored, if it can be an entity.
+    #[doc(hidden)]
+    const __STORED: Option<super::interface::StoredType> = None;
     /// Finds the generic impls of protocols. `None` if the type cannot have any.
     #[doc(hidden)]
     const __FIND_PROTOCOLS: Option<FindProtocols> = None;

@@ -7,7 +7,10 @@
 
 use std::{fmt, marker::PhantomData, ops::Deref};
 
-use super::chain::{Chain, Slot};
+use super::{
+    chain::{Chain, Slot},
+    interface::StoredType,
+};
 use crate::{ActorSystem, Callable, Context, DistributedActor, Entry, Never, Proxy, Target};
 
 /// An actor without methods of its own.
@@ -23,8 +26,12 @@ use crate::{ActorSystem, Callable, Context, DistributedActor, Entry, Never, Prox
 pub trait BareActor: Send + Sized + 'static {
     /// The system that the actor's references and calls go through.
     type System: ActorSystem;
+    /// `Flag<true>` if a method takes `&mut self`.
+    type IsExclusive;
     /// `true` if the actor implements a protocol under `reentrant`.
     const HAS_REENTRANT_PROTOCOL: bool;
+    /// How the actor is stored, if it can be an entity.
+    const STORED: Option<StoredType> = None;
 }
 
 #[diagnostic::do_not_recommend]
@@ -37,8 +44,10 @@ impl<A: BareActor> Callable for A {
 
 #[diagnostic::do_not_recommend]
 impl<A: BareActor> DistributedActor for A {
+    type __IsExclusive = A::IsExclusive;
     const METHODS: &'static [Entry<Self>] = &[];
     const HAS_REENTRANT_PROTOCOL: bool = <A as BareActor>::HAS_REENTRANT_PROTOCOL;
+    const __STORED: Option<StoredType> = A::STORED;
 }
 
 /// The proxy of an actor without methods of its own.

@@ -50,6 +50,8 @@ pub trait Part<const INDEX: usize> {
     type Next;
     /// `true` if this part or a later one is the reentrant impl of a protocol.
     const IS_REENTRANT: bool;
+    /// `true` if this part or a later one has a method with `&mut self`.
+    const IS_EXCLUSIVE: bool;
 }
 
 /// The chain of an actor's parts, from this index on.
@@ -111,12 +113,16 @@ pub struct Parts<A, const INDEX: usize>(PhantomData<A>);
 impl<A: Part<INDEX>, const INDEX: usize> Parts<A, INDEX> {
     /// See [`Part::IS_REENTRANT`].
     pub const IS_REENTRANT: bool = A::IS_REENTRANT;
+    /// See [`Part::IS_EXCLUSIVE`].
+    pub const IS_EXCLUSIVE: bool = A::IS_EXCLUSIVE;
 }
 
 /// See [`Parts`].
 pub trait NoParts {
     /// There is no part.
     const IS_REENTRANT: bool = false;
+    /// There is no part.
+    const IS_EXCLUSIVE: bool = false;
 }
 
 impl<A, const INDEX: usize> NoParts for Parts<A, INDEX> {}

@@ -149,7 +149,7 @@ fn row(what: &str, figure: f64) {
 }
 
 async fn node(store: impl StateStore) -> Node {
-    Node::builder().entities::<Item>(Entities::new(store).loaded_max(*MANY * 2)).start().await.unwrap()
+    Node::builder().entities::<Item>("Item", Entities::new(store).loaded_max(*MANY * 2)).start().await.unwrap()
 }
 
 /// Runs `act` again and again in `count` tasks. Returns how often that was in a second.
@@ -315,7 +315,7 @@ mod alone {
         };
         let limit = if part != "limited" { usize::MAX } else { *MANY };
         let entities = Entities::new(MemoryStore::new()).loaded_max(limit);
-        let node = Node::builder().entities::<Item>(entities).start().await.unwrap();
+        let node = Node::builder().entities::<Item>("Item", entities).start().await.unwrap();
         let count = count.parse().unwrap();
         match part {
             "reminders" => {
@@ -373,8 +373,11 @@ async fn orderly_stop() {
     let mut nodes = Vec::<Node>::new();
     for _ in 0..3 {
         let contact = nodes.first().map(|node| node.address().clone());
-        let node =
-            Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join(contact).entities::<Item>(store.clone());
+        let node = Node::builder()
+            .trust(|_| true)
+            .listen("tcp://127.0.0.1:0")
+            .join(contact)
+            .entities::<Item>("Item", store.clone());
         nodes.push(node.start().await.unwrap());
     }
     for node in &nodes {
@@ -448,7 +451,7 @@ mod postgres {
         let store = PostgresStore::connect(&std::env::var("DATABASE").unwrap()).await.unwrap();
         let contact = Some(contact).filter(|contact| !contact.is_empty());
         let builder = Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join(contact);
-        let node = builder.entities::<Item>(store).start().await.unwrap();
+        let node = builder.entities::<Item>("Item", store).start().await.unwrap();
         println!("{}", node.address());
         std::future::pending().await
     }

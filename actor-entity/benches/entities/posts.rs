@@ -80,7 +80,12 @@ pub(crate) async fn measure(part: &str, name: &str, store: impl StateStore) {
     let store = Arc::new(Counted::new(store));
     let window = Arc::new(Semaphore::new(WINDOW as usize));
     let builder = Node::builder().provide(Window(window.clone())).call_timeout(Duration::from_secs(600));
-    let node = builder.entities::<Account>(store.clone()).entities::<Room>(store.clone()).start().await.unwrap();
+    let node = builder
+        .entities::<Account>("Account", store.clone())
+        .entities::<Room>("Room", store.clone())
+        .start()
+        .await
+        .unwrap();
     let run = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() % 1_000_000_000;
     let bank = Arc::new(Bank { node, counts: store.counts(), window, run });
     match part {

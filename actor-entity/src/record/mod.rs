@@ -11,7 +11,6 @@ pub(crate) mod fuzz;
 mod item;
 pub(crate) mod json;
 mod kept;
-pub(crate) mod kind;
 mod patch;
 mod places;
 mod reader;

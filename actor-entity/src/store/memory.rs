@@ -50,11 +50,11 @@ use crate::{
 /// # #[tokio::main]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let store = MemoryStore::new();
-/// let node = Node::builder().entities::<Account>(store.clone()).start().await?;
+/// let node = Node::builder().entities::<Account>("Account", store.clone()).start().await?;
 /// node.entity::<Account>("anna").deposit(500).await?;
 /// node.shutdown().await;
 ///
-/// let node = Node::builder().entities::<Account>(store).start().await?;
+/// let node = Node::builder().entities::<Account>("Account", store).start().await?;
 /// assert_eq!(node.entity::<Account>("anna").deposit(1).await?, 501);
 /// # Ok(())
 /// # }

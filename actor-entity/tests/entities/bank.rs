@@ -59,7 +59,7 @@ impl Account {
 
 /// Starts a node whose accounts are in this store.
 pub(crate) async fn node(store: impl Into<Entities<Account>>) -> Node {
-    Node::builder().entities::<Account>(store).start().await.unwrap()
+    Node::builder().entities::<Account>("Account", store).start().await.unwrap()
 }
 
 pub(crate) fn anna(node: &Node) -> ActorRef<Account> {

@@ -125,7 +125,7 @@ impl Page {
 
 /// Starts a node, and loads pages, so that their next changes share a batch.
 async fn pages(store: &Picky, count: usize) -> (Node, Vec<ActorRef<Page>>) {
-    let node = Node::builder().entities::<Page>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<Page>("Page", store.clone()).start().await.unwrap();
     let pages: Vec<ActorRef<Page>> = (0..count).map(|key| node.entity(key.to_string())).collect();
     join_all(pages.iter().map(|page| page.length())).await;
     (node, pages)

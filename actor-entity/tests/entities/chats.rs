@@ -98,7 +98,7 @@ chat!(OlderChat, Line, |number| Line { number, is_rated: false });
 chat!(Chat, RatedLine, |number| RatedLine { number, is_rated: true, stars: number });
 
 pub(crate) async fn chat(store: impl Into<Entities<Chat>>) -> (Node, ActorRef<Chat>) {
-    let node = Node::builder().entities::<Chat>(store).start().await.unwrap();
+    let node = Node::builder().entities::<Chat>("Chat", store).start().await.unwrap();
     let chat = node.entity("a");
     (node, chat)
 }

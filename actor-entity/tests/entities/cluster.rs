@@ -51,12 +51,14 @@ impl Counter {
 
 async fn member(network: &Network, store: &(impl StateStore + Clone)) -> Node {
     let counters = Entities::new(store.clone()).store_timeout(Duration::from_secs(1));
-    network.node_with(|builder| builder.join(["sim://node0"]).entities::<Counter>(counters)).await
+    network.node_with(|builder| builder.join(["sim://node0"]).entities::<Counter>("Counter", counters)).await
 }
 
 async fn members<const N: usize>(network: &Network, store: &(impl StateStore + Clone)) -> [Node; N] {
     network
-        .cluster(|node| node.entities::<Counter>(Entities::new(store.clone()).store_timeout(Duration::from_secs(1))))
+        .cluster(|node| {
+            node.entities::<Counter>("Counter", Entities::new(store.clone()).store_timeout(Duration::from_secs(1)))
+        })
         .await
 }
 
@@ -225,7 +227,9 @@ async fn calls_wait_while_the_only_host_of_a_type_is_started_again() {
                 sleep(Duration::from_secs(if seed % 2 == 0 { 20 } else { 1 })).await;
                 let store = store.clone();
                 let contacts = ["sim://node0", "sim://node1"];
-                network.restart_with(&host, |builder| builder.join(contacts).entities::<Counter>(store)).await
+                network
+                    .restart_with(&host, |builder| builder.join(contacts).entities::<Counter>("Counter", store))
+                    .await
             });
             host = restarted;
             for reply in replies {
@@ -262,7 +266,7 @@ async fn members_that_cannot_share_their_stores_are_refused() {
         .trust(|_| true)
         .listen("mem://refused-first")
         .join(None::<&str>)
-        .entities::<Counter>(Private::default())
+        .entities::<Counter>("Counter", Private::default())
         .start()
         .await
         .unwrap();
@@ -271,7 +275,7 @@ async fn members_that_cannot_share_their_stores_are_refused() {
         .trust(|_| true)
         .listen("mem://refused-second")
         .join([first.address()])
-        .entities::<Counter>(Private::default())
+        .entities::<Counter>("Counter", Private::default())
         .start()
         .await;
     let error = second.unwrap_err().to_string();
@@ -281,7 +285,7 @@ async fn members_that_cannot_share_their_stores_are_refused() {
         .trust(|_| true)
         .listen("mem://refused-third")
         .join([first.address()])
-        .entities::<Account>(Private::default())
+        .entities::<Account>("Account", Private::default())
         .start()
         .await
         .unwrap();

@@ -109,7 +109,7 @@ impl Room {
 
 /// Starts a node, which the room's reference does not keep running.
 async fn lobby(store: &Tripwire) -> (Node, ActorRef<Room>) {
-    let node = Node::builder().entities::<Room>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<Room>("Room", store.clone()).start().await.unwrap();
     let room = node.entity("lobby");
     (node, room)
 }
@@ -275,7 +275,7 @@ async fn a_table_moves_between_entities_and_is_plain_outside_of_a_store() {
     node.shutdown().await;
     assert_eq!(store.steal("Room", "other").await.1, []);
 
-    let host = network.node_with(|node| node.entities::<Room>(store.clone())).await;
+    let host = network.node_with(|node| node.entities::<Room>("Room", store.clone())).await;
     let client = network.node().await;
     client.connect(host.address()).await.unwrap();
     let room = client.entity::<Room>("lobby").read().await.unwrap();
@@ -302,7 +302,7 @@ macro_rules! shelf {
 
         impl $name {
             async fn run_in(store: impl Into<Entities<Self>>) -> String {
-                let node = Node::builder().entities::<Self>(store).start().await.unwrap();
+                let node = Node::builder().entities::<Self>(stringify!($name), store).start().await.unwrap();
                 let text = node.entity::<Self>("1").run().await.unwrap();
                 node.shutdown().await;
                 text

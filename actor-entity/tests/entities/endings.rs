@@ -135,7 +135,7 @@ impl Ticket {
 #[tokio::test(start_paused = true)]
 async fn reading_an_unknown_key_writes_nothing_and_a_deleted_row_ends_with_its_results() {
     let store = Tripwire::default();
-    let node = Node::builder().entities::<Ticket>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<Ticket>("Ticket", store.clone()).start().await.unwrap();
     node.entity::<Ticket>("unknown").number().await.unwrap();
     assert_eq!(store.seen(|seen| seen.writes), 0);
     assert_eq!(node.entity::<Ticket>("stamped").number().await, Ok(u64::MAX));
@@ -155,7 +155,7 @@ async fn a_start_hook_does_not_bring_back_an_entity_that_was_deleted_or_has_expi
     for expires in [false, true] {
         let store = Tripwire::default();
         let tickets = Entities::<Ticket>::new(store.clone()).expire_after(MINUTE);
-        let node = Node::builder().entities(tickets).start().await.unwrap();
+        let node = Node::builder().entities("Ticket", tickets).start().await.unwrap();
         let ticket = node.entity::<Ticket>("stamped");
         assert_eq!(ticket.number().await, Ok(u64::MAX));
         if !expires {

@@ -81,7 +81,12 @@ impl Chest {
 
 async fn start() -> Node {
     let store = MemoryStore::new();
-    Node::builder().entities::<Chest>(store.clone()).entities::<Account>(store).start().await.unwrap()
+    Node::builder()
+        .entities::<Chest>("Chest", store.clone())
+        .entities::<Account>("Account", store)
+        .start()
+        .await
+        .unwrap()
 }
 
 #[tokio::test(start_paused = true)]

@@ -70,7 +70,8 @@ fn diary(node: &Node) -> ActorRef<Diary> {
 
 /// Starts members. The first runs the entity.
 async fn members<const N: usize>(network: &Network, store: &ShakyStore) -> [Node; N] {
-    let mut nodes: [Node; N] = network.cluster(|node| node.entities(store.entities::<Diary>().idle(IDLE))).await;
+    let mut nodes: [Node; N] =
+        network.cluster(|node| node.entities("Diary", store.entities::<Diary>().idle(IDLE))).await;
     let host = diary(&nodes[0]).node().await.unwrap();
     nodes.sort_by_key(|node| node.id() != host);
     nodes

@@ -26,7 +26,7 @@ fn check_refused<T: std::fmt::Debug>(result: Result<T, CallError>, cause: &str) 
 async fn a_key_has_one_effect_through_any_node_and_across_a_crash() {
     let network = Network::seeded(3);
     let store = Tripwire::default();
-    let host = network.node_with(|node| node.entities::<Purse>(store.clone())).await;
+    let host = network.node_with(|node| node.entities::<Purse>("Purse", store.clone())).await;
     let client = network.node().await;
     client.connect(host.address()).await.unwrap();
     store.trip(0, true);
@@ -97,7 +97,7 @@ impl Basket {
 
 #[tokio::test(start_paused = true)]
 async fn the_order_of_a_map_does_not_count_and_that_of_a_list_does() {
-    let node = Node::builder().entities::<Basket>(Tripwire::default()).start().await.unwrap();
+    let node = Node::builder().entities::<Basket>("Basket", Tripwire::default()).start().await.unwrap();
     let basket = node.entity::<Basket>("1");
     let items = |shift: u32| (0..20).map(|item: u32| (item.to_string(), (item + shift) % 20)).collect();
     for _ in 0..3 {
@@ -109,7 +109,7 @@ async fn the_order_of_a_map_does_not_count_and_that_of_a_list_does() {
 
 #[tokio::test(start_paused = true)]
 async fn the_order_of_a_hash_set_does_not_count() {
-    let node = Node::builder().entities::<Basket>(Tripwire::default()).start().await.unwrap();
+    let node = Node::builder().entities::<Basket>("Basket", Tripwire::default()).start().await.unwrap();
     let basket = node.entity::<Basket>("1");
     let labels = |counts: [u8; 2]| counts.map(|count| (0..count).map(|label| label.to_string()).collect()).to_vec();
     let label = |counts, sizes: u8| basket.label(labels(counts), (0..sizes).collect()).exactly_once().key("k");
@@ -128,7 +128,7 @@ async fn wrap(node: &Node, user: &str, key: u32, length: usize) -> Result<u32, S
 }
 
 async fn baskets(store: impl Into<Entities<Basket>>) -> Node {
-    Node::builder().entities::<Basket>(store).start().await.unwrap()
+    Node::builder().entities::<Basket>("Basket", store).start().await.unwrap()
 }
 
 #[tokio::test(start_paused = true)]
@@ -157,7 +157,7 @@ async fn every_key_is_kept_for_a_day_and_a_change_writes_only_its_own() {
 async fn a_change_writes_none_of_the_results_that_wait_for_other_callers() {
     let network = Network::seeded(1);
     let store = Tripwire::default();
-    let host = network.node_with(|node| node.entities::<Basket>(store.clone())).await;
+    let host = network.node_with(|node| node.entities::<Basket>("Basket", store.clone())).await;
     let mut written = Vec::new();
     for _ in 0..12 {
         let client = network.node().await;
@@ -194,7 +194,7 @@ async fn the_limit_on_keys_refuses_only_its_user_at_once_and_until_a_key_ends() 
     for store in [Tripwire::default(), Tripwire::default().without_entries()] {
         let network = Network::seeded(1);
         let baskets = Entities::<Basket>::new(store).keys_max(30);
-        let host = network.node_with(|node| node.entities(baskets)).await;
+        let host = network.node_with(|node| node.entities("Basket", baskets)).await;
         let client = network.node().await;
         client.connect(host.address()).await.unwrap();
         for key in 0..30 {

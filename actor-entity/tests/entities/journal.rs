@@ -104,12 +104,14 @@ impl Journal {
 
 /// Starts a node that belongs to no cluster.
 pub(crate) async fn alone(store: impl Into<Entities<Journal>>) -> Node {
-    Node::builder().entities::<Journal>(store).start().await.unwrap()
+    Node::builder().entities::<Journal>("Journal", store).start().await.unwrap()
 }
 
 /// Starts a member, and does not wait until it has joined.
 pub(crate) async fn member(network: &Network, store: impl Into<Entities<Journal>>) -> Node {
-    network.node_with(|builder| builder.join(["sim://node0", "sim://node1"]).entities::<Journal>(store)).await
+    network
+        .node_with(|builder| builder.join(["sim://node0", "sim://node1"]).entities::<Journal>("Journal", store))
+        .await
 }
 
 pub(crate) async fn all_see<'a>(nodes: impl IntoIterator<Item = &'a Node>, count: usize) {

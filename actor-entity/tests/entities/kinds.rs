@@ -159,7 +159,7 @@ async fn host<A>(store: &MemoryStore) -> Node
 where
     A: DistributedActor<System = Node> + Default + Serialize + DeserializeOwned,
 {
-    Node::builder().entities::<A>(store.clone()).start().await.unwrap()
+    Node::builder().entities::<A>(actor_entity::kind_of::<A>(), store.clone()).start().await.unwrap()
 }
 
 /// Starts a program with this type, adds 1 to its entity, and ends the program.
@@ -237,8 +237,11 @@ async fn instances_of_a_generic_type_are_entities_of_their_own() {
     let store = MemoryStore::new();
     write(&store, "Cell", 7).await;
     let network = Network::seeded(1);
-    let server =
-        network.node_with(|node| node.entities::<Cell<u8>>(store.clone()).entities::<Cell<u16>>(store.clone())).await;
+    let server = network
+        .node_with(|node| {
+            node.entities::<Cell<u8>>("Cell<u8>", store.clone()).entities::<Cell<u16>>("Cell<u16>", store.clone())
+        })
+        .await;
     let client = network.node().await;
     client.connect(server.address()).await.unwrap();
     // The first instance gets the states that were stored without arguments.
@@ -289,8 +292,9 @@ async fn a_copy_brings_no_deleted_entity_back_in_any_order_of_the_instances() {
         let store = MemoryStore::new();
         write(&store, "Cell<u8>", 5).await;
         write_copy(&store, "Cell<u8>", 5, None).await;
-        let builder = if is_first { Node::builder() } else { Node::builder().entities::<Cell<u16>>(store.clone()) };
-        let node = builder.entities::<Cell<u8>>(store.clone()).start().await.unwrap();
+        let builder =
+            if is_first { Node::builder() } else { Node::builder().entities::<Cell<u16>>("Cell<u16>", store.clone()) };
+        let node = builder.entities::<Cell<u8>>("Cell<u8>", store.clone()).start().await.unwrap();
         assert_eq!(node.delete_entity::<Cell<u8>>("a").await, Ok(true));
         node.shutdown().await;
         let node = host::<Cell<u8>>(&store).await;
@@ -302,7 +306,9 @@ async fn a_copy_brings_no_deleted_entity_back_in_any_order_of_the_instances() {
 async fn deleting_an_entity_leaves_the_former_state_of_another_instance() {
     let store = MemoryStore::new();
     write(&store, "Cell", 7).await;
-    let builder = Node::builder().entities::<Cell<u8>>(store.clone()).entities::<Cell<u16>>(store.clone());
+    let builder = Node::builder()
+        .entities::<Cell<u8>>("Cell<u8>", store.clone())
+        .entities::<Cell<u16>>("Cell<u16>", store.clone());
     let node = builder.start().await.unwrap();
     node.entity::<Cell<u16>>("a").replace(300).await.unwrap();
     assert_eq!(node.delete_entity::<Cell<u16>>("a").await, Ok(true));
@@ -320,13 +326,13 @@ async fn an_import_that_fails_at_any_write_loses_no_state() {
             panic!("the row has no owner")
         };
         store.save(vec![Change { id, epoch, record: Record { bytes, version: 1, remind_at: None } }]).await.unwrap();
-        let node = Node::builder().entities::<Cell<u8>>(store.clone()).start().await.unwrap();
+        let node = Node::builder().entities::<Cell<u8>>("Cell<u8>", store.clone()).start().await.unwrap();
         store.trip(number, is_made);
         drop(node.export_entity::<Cell<u8>>("a").await);
         assert_eq!(store.seen(|seen| seen.trip), None, "the import has not reached write {number}");
         node.close();
 
-        let node = Node::builder().entities::<Cell<u8>>(store.clone()).start().await.unwrap();
+        let node = Node::builder().entities::<Cell<u8>>("Cell<u8>", store.clone()).start().await.unwrap();
         assert_eq!(node.entity::<Cell<u8>>("a").replace(8).await, Ok(7));
         assert!(store.steal("Cell", "a").await.0.is_none());
     }
@@ -346,10 +352,26 @@ async fn an_entity_with_a_former_kind_writes_only_its_change_and_keeps_its_resul
         assert_eq!(append(0, entry(0)).await, entry(0));
     }
     let store = Tripwire::default();
-    let builder = Node::builder().entities::<History<String>>(store.clone()).entities::<Notes>(store.clone());
+    let builder = Node::builder()
+        .entities::<History<String>>("History<String>", store.clone())
+        .entities::<Notes>("Notes", store.clone());
     let node = builder.start().await.unwrap();
     let history = node.entity::<History<String>>("a");
     check(&store, async |key, entry| history.append(entry).exactly_once().key(key).await.unwrap()).await;
     let notes = node.entity::<Notes>("a");
     check(&store, async |key, entry| notes.append(entry).exactly_once().key(key).await.unwrap()).await;
+}
+
+#[tokio::test]
+async fn a_type_with_another_name_than_the_stated_one_does_not_start() {
+    let refusal = async |builder: distributed_actor::NodeBuilder| builder.start().await.unwrap_err().to_string();
+    let error = refusal(Node::builder().entities::<Plain>("Account", MemoryStore::new())).await;
+    assert!(
+        error.contains("stored as \"Sum\"") && error.contains("`#[distributed_actor(name = \"Account\")]`"),
+        "{error}"
+    );
+    let error = refusal(Node::builder().entities::<Cell<u8>>("Box<u8>", MemoryStore::new())).await;
+    assert!(error.contains("`#[distributed_actor(name = \"Box\")]`"), "{error}");
+    let error = refusal(Node::builder().entities::<Cell<u8>>("Cell<Cents>", MemoryStore::new())).await;
+    assert!(error.contains("give its type arguments their former names"), "{error}");
 }

@@ -172,7 +172,12 @@ impl Card {
 }
 
 async fn cards(store: &MemoryStore) -> Node {
-    Node::builder().entities::<Card>(store.clone()).entities::<Purse>(store.clone()).start().await.unwrap()
+    Node::builder()
+        .entities::<Card>("Card", store.clone())
+        .entities::<Purse>("Purse", store.clone())
+        .start()
+        .await
+        .unwrap()
 }
 
 #[tokio::test(start_paused = true)]
@@ -267,8 +272,8 @@ async fn a_former_owner_repeats_no_post_after_the_row_of_its_receiver_has_gone()
     let line = Shaky::over(store.clone());
     faults.in_deposit.store(true, std::sync::atomic::Ordering::Relaxed);
     // It reaches the store of receivers, and never that of the sender again.
-    let builder = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone());
-    let former = builder.entities::<Payer>(line.clone()).start().await.unwrap();
+    let builder = Node::builder().provide(faults.clone()).entities::<Purse>("Purse", store.clone());
+    let former = builder.entities::<Payer>("Payer", line.clone()).start().await.unwrap();
     former.entity::<Payer>("anna").pay().await.unwrap();
     line.set_line(crate::shaky::Line::Refused);
     store.seen(|seen| seen.hides_due = true);

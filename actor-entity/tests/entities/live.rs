@@ -67,7 +67,8 @@ fn tally(node: &Node) -> ActorRef<Tally> {
 
 /// Starts three members. The first runs the entity.
 async fn members(network: &Network, store: &ShakyStore) -> [Node; 3] {
-    let mut nodes: [Node; 3] = network.cluster(|node| node.entities(store.entities::<Tally>().idle(IDLE))).await;
+    let mut nodes: [Node; 3] =
+        network.cluster(|node| node.entities("Tally", store.entities::<Tally>().idle(IDLE))).await;
     let host = tally(&nodes[0]).node().await.unwrap();
     nodes.sort_by_key(|node| node.id() != host);
     nodes
@@ -288,7 +289,7 @@ async fn errors_are_results_and_what_cannot_be_live_is_refused() {
 async fn a_peer_watches_only_with_a_method_that_it_may_call() {
     let network = Network::seeded(7);
     let may = |_: &_, method: &distributed_actor::system::MethodInfo| ["lookup", "count"].contains(&method.method());
-    let host = network.node_with(|node| node.authorize(may).entities::<Tally>(ShakyStore::steady())).await;
+    let host = network.node_with(|node| node.authorize(may).entities::<Tally>("Tally", ShakyStore::steady())).await;
     let client = network.node().await;
     client.connect(host.address()).await.unwrap();
     let refused = tally(&client).seen_by().metadata("user", "mallory").live().await;
@@ -312,7 +313,8 @@ impl LaterTally {
 #[tokio::test(start_paused = true)]
 async fn a_refused_peer_does_not_learn_which_methods_an_entity_has() {
     let network = Network::seeded(7);
-    let host = network.node_with(|node| node.admit(|_| Err("no")).entities::<Tally>(ShakyStore::steady())).await;
+    let host =
+        network.node_with(|node| node.admit(|_| Err("no")).entities::<Tally>("Tally", ShakyStore::steady())).await;
     let client = network.node().await;
     client.connect(host.address()).await.unwrap();
     let tally = client.entity::<Tally>("a");
@@ -348,7 +350,8 @@ impl Cinema {
 
 #[tokio::test(start_paused = true)]
 async fn a_live_method_is_refused_for_a_stream_and_not_for_the_name_of_a_type() {
-    let node = Node::builder().entities::<Cinema>(distributed_actor::MemoryStore::new()).start().await.unwrap();
+    let node =
+        Node::builder().entities::<Cinema>("Cinema", distributed_actor::MemoryStore::new()).start().await.unwrap();
     let cinema = node.entity::<Cinema>("rex");
     let high = || StreamingQuality("high".into());
     assert_eq!(cinema.offer(high()).live().await.unwrap().next().await, Some(Ok(high())));

@@ -62,7 +62,8 @@ fn runtime() -> tokio::runtime::Runtime {
 fn a_loaded_entity_takes_little_memory_and_keeps_its_state_once() {
     in_own_process(|| {
         runtime().block_on(async {
-            let builder = Node::builder().entities::<Account>(Forgetful).entities::<Journal>(Forgetful);
+            let builder =
+                Node::builder().entities::<Account>("Account", Forgetful).entities::<Journal>("Journal", Forgetful);
             let node = builder.start().await.unwrap();
             let deposit = async |key: String| node.entity::<Account>(key).deposit(1).await.unwrap();
             let small = growth(125, async |batch| {
@@ -89,7 +90,7 @@ fn a_loaded_entity_takes_little_memory_and_keeps_its_state_once() {
 fn an_idle_entity_does_not_keep_the_memory_of_a_burst() {
     in_own_process(|| {
         runtime().block_on(async {
-            let node = Node::builder().entities::<Account>(Forgetful).start().await.unwrap();
+            let node = Node::builder().entities::<Account>("Account", Forgetful).start().await.unwrap();
             let kept = growth(120, async |key| {
                 let account = node.entity::<Account>(key.to_string());
                 (0..1000).for_each(|_| account.deposit(1).send().unwrap());

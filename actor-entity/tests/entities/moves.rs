@@ -65,8 +65,10 @@ async fn messages_follow_their_entities_in_order_when_members_join_and_leave() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_and_calls_through_a_new_reference_keep_their_order() {
-    let builder =
-        Node::builder().trust(|_| true).listen("mem://entities-in-order").entities::<Journal>(MemoryStore::new());
+    let builder = Node::builder()
+        .trust(|_| true)
+        .listen("mem://entities-in-order")
+        .entities::<Journal>("Journal", MemoryStore::new());
     let host = builder.start().await.unwrap();
     let client = Node::builder().start().await.unwrap();
     client.connect(host.address()).await.unwrap();
@@ -168,7 +170,7 @@ async fn a_call_that_waits_for_its_condition_follows_its_entity() {
 
     let network = network(1);
     let store = MemoryStore::new();
-    let start = || network.node_with(|builder| builder.join(["sim://node0"]).entities::<Door>(store.clone()));
+    let start = || network.node_with(|builder| builder.join(["sim://node0"]).entities::<Door>("Door", store.clone()));
     let first = start().await;
     let doors: Vec<ActorRef<Door>> = (0..KEYS).map(|key| first.entity(key.to_string())).collect();
     let (passed, _second) = tokio::join!(join_all(doors.iter().map(|door| door.pass())), async {
@@ -287,7 +289,7 @@ impl Uploads {
 async fn a_host_that_shuts_down_waits_for_a_message_behind_large_calls() {
     let network = network(1);
     let store = MemoryStore::new();
-    let host = network.node_with(|builder| builder.entities::<Uploads>(store.clone())).await;
+    let host = network.node_with(|builder| builder.entities::<Uploads>("Uploads", store.clone())).await;
     let client = network.node().await;
     network.bandwidth(&client, &host, Some(1_000_000));
     let uploads = client.entity::<Uploads>("a");
@@ -296,7 +298,7 @@ async fn a_host_that_shuts_down_waits_for_a_message_behind_large_calls() {
         sleep(Duration::from_millis(500)).await;
         host.shutdown().await;
     });
-    let next = Node::builder().entities::<Uploads>(store).start().await.unwrap();
+    let next = Node::builder().entities::<Uploads>("Uploads", store).start().await.unwrap();
     assert_eq!((sent, next.entity::<Uploads>("a").add(Bytes::new()).await), (Ok(()), Ok(2)));
 }
 
@@ -318,7 +320,7 @@ impl Sleeper {
 async fn a_call_with_a_stream_takes_one_round_trip_to_an_entity_that_was_found_long_ago() {
     let network = Network::seeded(1);
     network.latency(Duration::from_millis(50));
-    let _host = network.node_with(|builder| builder.entities::<Sleeper>(MemoryStore::new())).await;
+    let _host = network.node_with(|builder| builder.entities::<Sleeper>("Sleeper", MemoryStore::new())).await;
     let client = network.node().await;
     let sleeper = client.entity::<Sleeper>("a");
     sleeper.rest(Duration::from_secs(1)).await.unwrap();
@@ -335,7 +337,10 @@ async fn a_message_to_an_entity_that_was_found_pays_no_pause_of_an_earlier_outag
     let call = sleeper.rest(Duration::from_secs(20)).timeout(Duration::from_secs(60));
     let (given_up, _host) = tokio::join!(tokio::time::timeout(Duration::from_secs(8), call), async {
         sleep(Duration::from_secs(3)).await;
-        let builder = Node::builder().trust(|_| true).listen("mem://late-host").entities::<Sleeper>(MemoryStore::new());
+        let builder = Node::builder()
+            .trust(|_| true)
+            .listen("mem://late-host")
+            .entities::<Sleeper>("Sleeper", MemoryStore::new());
         let host = builder.start().await.unwrap();
         client.connect(host.address()).await.unwrap();
         host

@@ -57,7 +57,7 @@ async fn a_call_that_gives_up_reports_the_error_of_the_store() {
     let network = Network::seeded(1);
     let store = Troubled::new();
     let accounts = actor_entity::Entities::new(store.clone()).store_timeout(Duration::from_secs(2));
-    let server = network.node_with(|builder| builder.entities::<Account>(accounts)).await;
+    let server = network.node_with(|builder| builder.entities::<Account>("Account", accounts)).await;
     let client = network.node().await;
     // With a slow store, the deadline passes during an attempt.
     for (trouble, text) in [(Trouble::Fails, "the disk is full"), (Trouble::Slow(HOUR), "has not answered")] {
@@ -120,7 +120,9 @@ async fn a_method_whose_reply_fails_takes_effect_once() {
     let network = Network::seeded(1);
     let tills = Troubled::new();
     let accounts = Troubled::new();
-    let server = network.node_with(|b| b.entities::<Till>(tills.clone()).entities::<Account>(accounts.clone())).await;
+    let server = network
+        .node_with(|b| b.entities::<Till>("Till", tills.clone()).entities::<Account>("Account", accounts.clone()))
+        .await;
     let client = network.node().await;
     accounts.set(Trouble::Fails);
     // If the store's answer is lost, the call is repeated and finds the stored failure.
@@ -200,7 +202,7 @@ async fn results_that_callers_have_are_not_kept() {
 async fn the_reply_is_found_again_after_the_node_has_crashed() {
     let network = Network::seeded(1);
     let store = MemoryStore::new();
-    let server = network.node_with(|builder| builder.entities::<Account>(store.clone())).await;
+    let server = network.node_with(|builder| builder.entities::<Account>("Account", store.clone())).await;
     let client = network.node().await;
     let anna = anna(&client);
     assert_eq!(anna.deposit(5).await, Ok(5));
@@ -210,7 +212,7 @@ async fn the_reply_is_found_again_after_the_node_has_crashed() {
         network.crash(&server);
         drop(held);
         sleep(Duration::from_secs(5)).await;
-        network.restart_with(&server, |builder| builder.entities::<Account>(store.clone())).await
+        network.restart_with(&server, |builder| builder.entities::<Account>("Account", store.clone())).await
     });
     assert_eq!(deposited, Ok(6));
     assert_eq!(anna.balance().await, Ok(6));
@@ -261,7 +263,7 @@ mod versions {
 async fn a_result_that_was_stored_by_another_version_is_converted_for_a_caller_that_repeats_its_call() {
     let network = Network::seeded(1);
     let store = MemoryStore::new();
-    let server = network.node_with(|builder| builder.entities::<versions::v1::Book>(store.clone())).await;
+    let server = network.node_with(|builder| builder.entities::<versions::v1::Book>("once::Book", store.clone())).await;
     let client = network.node().await;
     let [book, other]: [ActorRef<versions::v1::Book>; 2] = [client.entity("a"), client.entity("b")];
     assert_eq!((book.add().await, other.add().await), (Ok(1), Ok(1)));
@@ -274,7 +276,9 @@ async fn a_result_that_was_stored_by_another_version_is_converted_for_a_caller_t
             network.crash(&server);
             drop(held);
             sleep(Duration::from_secs(5)).await;
-            network.restart_with(&server, |builder| builder.entities::<versions::v2::Book>(store.clone())).await
+            network
+                .restart_with(&server, |builder| builder.entities::<versions::v2::Book>("once::Book", store.clone()))
+                .await
         }
     );
     assert_eq!(greeted, Ok(versions::v1::Person { name: "Ann".into(), city: "Rome".into() }));

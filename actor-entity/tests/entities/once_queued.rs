@@ -35,7 +35,7 @@ impl Mill {
 
 async fn nodes() -> [Node; 2] {
     let network = Network::seeded(1);
-    [network.node_with(|builder| builder.entities::<Mill>(MemoryStore::new())).await, network.node().await]
+    [network.node_with(|builder| builder.entities::<Mill>("Mill", MemoryStore::new())).await, network.node().await]
 }
 
 async fn keep_busy(mill: &ActorRef<Mill>, time: Duration) {

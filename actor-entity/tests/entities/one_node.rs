@@ -99,7 +99,7 @@ async fn an_entity_that_only_other_nodes_call_stays_loaded() {
     let network = Network::seeded(1);
     let store = MemoryStore::new();
     let entities = Entities::<Account>::new(store.clone()).idle(Duration::from_secs(10));
-    let _host = network.node_with(|builder| builder.join(["sim://node0"]).entities(entities)).await;
+    let _host = network.node_with(|builder| builder.join(["sim://node0"]).entities("Account", entities)).await;
     let client = network.node().await;
     let anna = anna(&client);
     for round in 1..=10 {
@@ -174,7 +174,9 @@ async fn after_a_shutdown_everything_is_saved_and_released() {
 
 #[tokio::test(start_paused = true)]
 async fn two_types_of_one_name_are_refused() {
-    let twice = Node::builder().entities::<Account>(MemoryStore::new()).entities::<Account>(MemoryStore::new());
+    let twice = Node::builder()
+        .entities::<Account>("Account", MemoryStore::new())
+        .entities::<Account>("Account", MemoryStore::new());
     let error = twice.start().await.unwrap_err();
     assert!(error.to_string().contains("two types have this name"), "{error}");
 }

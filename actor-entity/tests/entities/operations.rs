@@ -71,7 +71,7 @@ async fn take(store: &impl StateStore, id: &EntityId) -> Epoch {
 async fn every_node_lists_the_keys_with_a_prefix_in_order() {
     let network = Network::seeded(1);
     let store = MemoryStore::new();
-    let [a, b] = network.cluster(|node| node.entities::<Account>(store.clone())).await;
+    let [a, b] = network.cluster(|node| node.entities::<Account>("Account", store.clone())).await;
     let member = network.node_with(|node| node.join([a.address()])).await;
     let client = network.node_with(|node| node.limits(short_messages())).await;
     let expected: Vec<_> = (0..300).map(|number| format!("team-7/{number:03}{}", "x".repeat(number))).collect();
@@ -113,7 +113,7 @@ async fn a_listing_ends_with_an_error_if_the_store_fails_or_cannot_list() {
 async fn the_next_call_on_any_node_sees_an_import_or_a_deletion() {
     let network = Network::seeded(2);
     let store = MemoryStore::new();
-    let [a, b, c] = network.cluster(|node| node.entities::<Account>(store.clone())).await;
+    let [a, b, c] = network.cluster(|node| node.entities::<Account>("Account", store.clone())).await;
     let nodes = [a, b, c, network.node().await];
     for (number, operator) in nodes.iter().cycle().take(12).enumerate() {
         let key = format!("a/{number}");
@@ -232,7 +232,7 @@ async fn a_bad_import_or_key_names_its_cause_and_changes_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn tables_and_logs_move_between_stores_with_and_without_entries() {
-    let start = async |rooms: Entities<Room>| Node::builder().entities::<Room>(rooms).start().await.unwrap();
+    let start = async |rooms: Entities<Room>| Node::builder().entities::<Room>("Room", rooms).start().await.unwrap();
     let nodes = [start(MemoryStore::new().into()).await, start(Picky::default().into()).await];
     for (from, to) in [(&nodes[0], &nodes[1]), (&nodes[1], &nodes[0])] {
         let [original, copy] = [from.entity::<Room>("original"), to.entity::<Room>("copy")];
@@ -255,7 +255,7 @@ async fn tables_and_logs_move_between_stores_with_and_without_entries() {
 #[tokio::test(start_paused = true)]
 async fn a_state_that_is_longer_than_a_message_is_exported_and_imported_by_a_client() {
     let network = Network::seeded(1);
-    let host = network.node_with(|node| node.entities::<Room>(MemoryStore::new())).await;
+    let host = network.node_with(|node| node.entities::<Room>("Room", MemoryStore::new())).await;
     let client = network.node_with(|node| node.limits(short_messages())).await;
     let copies = (0..4).map(async |number| {
         let from = format!("from {number}");
@@ -270,7 +270,7 @@ async fn a_state_that_is_longer_than_a_message_is_exported_and_imported_by_a_cli
 
 #[tokio::test(start_paused = true)]
 async fn a_method_that_hangs_is_ended_by_a_deletion_but_not_by_an_export() {
-    let node = Node::builder().entities::<Room>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Room>("Room", MemoryStore::new()).start().await.unwrap();
     let room = node.entity::<Room>("a");
     room.say("anna".into(), "hello".into()).await.unwrap();
     let hanging = tokio::spawn(async move { room.hang().timeout(Duration::from_secs(600)).await });
@@ -288,7 +288,7 @@ async fn a_method_that_hangs_is_ended_by_a_deletion_but_not_by_an_export() {
 async fn each_operation_needs_its_own_permission() {
     for allowed in ["entity_keys", "export_entity", "import_entity", "delete_entity"] {
         let network = Network::seeded(1);
-        let hosting = |node: distributed_actor::NodeBuilder| node.entities::<Account>(MemoryStore::new());
+        let hosting = |node: distributed_actor::NodeBuilder| node.entities::<Account>("Account", MemoryStore::new());
         let _host =
             network.node_with(|node| hosting(node).authorize(move |_, method| method.method() == allowed)).await;
         let client = network.node().await;
@@ -309,7 +309,7 @@ async fn the_rows_of_unknown_keys_that_a_crashed_node_has_read_are_removed() {
     let network = Network::seeded(1);
     let store = MemoryStore::new();
     let accounts = || Entities::new(store.clone()).idle(Duration::from_secs(100_000));
-    let [a, b] = network.cluster(|node| node.entities::<Account>(accounts())).await;
+    let [a, b] = network.cluster(|node| node.entities::<Account>("Account", accounts())).await;
     anna(&a).deposit(1).await.unwrap();
     let unknown: Vec<_> = (0..40).map(|key| a.entity::<Account>(key.to_string())).collect();
     join_all(unknown.iter().map(async |account| account.balance().await.unwrap())).await;
@@ -321,4 +321,24 @@ async fn the_rows_of_unknown_keys_that_a_crashed_node_has_read_are_removed() {
         assert_eq!(account.deposit(1).await, Ok(1));
     }
     assert_eq!(anna(&a).balance().await, Ok(1));
+}
+
+#[tokio::test]
+async fn an_import_with_a_time_in_another_unit_is_refused() {
+    let node = Node::builder().entities::<Account>("Account", MemoryStore::new()).start().await.unwrap();
+    node.import_entity::<Account>("anna", &with_cents(7)).await.unwrap();
+    let before = node.export_entity::<Account>("anna").await.unwrap();
+    for (field, time, unit) in [
+        ("expires_at", serde_json::json!(1_900_000_000), "seconds"),
+        ("expires_at", serde_json::json!(3600), "seconds"),
+        ("expires_at", serde_json::json!(1_900_000_000_000_000_u64), "microseconds"),
+        ("reminders", serde_json::json!({"rent": 1_900_000_000}), "seconds"),
+        ("reminders", serde_json::json!({"rent": 1_900_000_000_000_000_000_u64}), "nanoseconds"),
+    ] {
+        let mut json: serde_json::Value = serde_json::from_str(&with_cents(9)).unwrap();
+        json[field] = time;
+        let error = node.import_entity::<Account>("anna", &json.to_string()).await.unwrap_err().to_string();
+        assert!(error.contains("in milliseconds") && error.ends_with(&format!("looks like {unit}")), "{error}");
+    }
+    assert_eq!(node.export_entity::<Account>("anna").await.unwrap(), before);
 }

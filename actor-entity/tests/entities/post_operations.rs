@@ -23,7 +23,8 @@ async fn failing_posts_are_listed_and_retried_from_another_node() {
         let network = Network::seeded(1);
         let store = MemoryStore::new();
         let faults = Faults::default();
-        let host = network.node_with(|node| node.provide(faults.clone()).entities::<Purse>(store.clone())).await;
+        let host =
+            network.node_with(|node| node.provide(faults.clone()).entities::<Purse>("Purse", store.clone())).await;
         let operator = network.node().await;
         operator.connect(host.address()).await.unwrap();
         let stored = operator.stored_entities("Purse");
@@ -63,7 +64,8 @@ async fn a_dropped_post_frees_its_pair_even_after_both_were_deleted() {
     for count in [1, 100] {
         let store = Tripwire::default();
         let faults = Faults::default();
-        let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
+        let node =
+            Node::builder().provide(faults.clone()).entities::<Purse>("Purse", store.clone()).start().await.unwrap();
         faults.in_deposit.store(true, Ordering::Relaxed);
         purse(&node, "anna").pay("ben".into(), count).await.unwrap();
         purse(&node, "anna").tell("ben".into(), "behind".into()).await.unwrap();
@@ -144,7 +146,12 @@ async fn a_copy_of_a_store_has_its_long_queues_and_its_keys_with_entries_or_with
         };
         // The epochs of the copy begin below those of the posts.
         for key in 0..3 {
-            let node = Node::builder().provide(faults.clone()).entities::<Purse>(source.clone()).start().await.unwrap();
+            let node = Node::builder()
+                .provide(faults.clone())
+                .entities::<Purse>("Purse", source.clone())
+                .start()
+                .await
+                .unwrap();
             pay(&node, key).await;
             sleep(SECOND).await;
             node.shutdown().await;

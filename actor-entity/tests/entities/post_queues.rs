@@ -60,8 +60,8 @@ async fn senders_that_are_down_hold_up_no_other_whatever_they_leave_behind() {
         let store = Tripwire::default();
         let own = Tripwire::default();
         let store = if has_entries { store } else { store.without_entries() };
-        let receivers = network.node_with(|node| node.entities::<Purse>(store.clone())).await;
-        let senders = network.node_with(|node| node.entities::<Order>(own.clone())).await;
+        let receivers = network.node_with(|node| node.entities::<Purse>("Purse", store.clone())).await;
+        let senders = network.node_with(|node| node.entities::<Order>("Order", own.clone())).await;
         let keys: Vec<_> = (0..count).map(|key| order(&senders, &key.to_string())).collect();
         network.partition(&senders, &receivers);
         assert!(join_all(keys.iter().map(|it| it.ask("ben".into(), 0, vec![length]))).await.iter().all(Result::is_ok));
@@ -84,8 +84,8 @@ async fn posts_that_are_made_while_confirmations_are_in_flight_arrive() {
     let network = Network::seeded(1);
     let store = MemoryStore::new();
     let own = MemoryStore::new();
-    let receivers = network.node_with(|node| node.entities::<Purse>(store.clone())).await;
-    let senders = network.node_with(|node| node.entities::<Order>(own.clone())).await;
+    let receivers = network.node_with(|node| node.entities::<Purse>("Purse", store.clone())).await;
+    let senders = network.node_with(|node| node.entities::<Order>("Order", own.clone())).await;
     senders.connect(receivers.address()).await.unwrap();
     // More than share a task for their confirmations.
     let keys: Vec<_> = (0..40).map(|key| order(&senders, &key.to_string())).collect();
@@ -159,8 +159,8 @@ async fn posts_and_results_arrive_whatever_the_length_of_a_message_is() {
         let store = MemoryStore::new();
         let mut limits = Limits::default();
         limits.message_length_max = 64 * 1024;
-        let receivers = network.node_with(|node| node.limits(limits).entities::<Purse>(store.clone())).await;
-        let senders = network.node_with(|node| node.entities::<Order>(store.clone())).await;
+        let receivers = network.node_with(|node| node.limits(limits).entities::<Purse>("Purse", store.clone())).await;
+        let senders = network.node_with(|node| node.entities::<Order>("Order", store.clone())).await;
         senders.connect(receivers.address()).await.unwrap();
         order(&senders, "1").ask("ben".into(), pad, lengths.clone()).await.unwrap();
         settled(&store).await;
@@ -174,7 +174,8 @@ async fn a_long_queue_outlives_the_deletion_of_its_sender_without_its_reply_meth
     for by_operator in [false, true] {
         let store = Tripwire::default();
         let faults = Faults::default();
-        let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
+        let node =
+            Node::builder().provide(faults.clone()).entities::<Purse>("Purse", store.clone()).start().await.unwrap();
         faults.in_deposit.store(true, Ordering::Relaxed);
         purse(&node, "anna").pay("ben".into(), 100).await.unwrap();
         purse(&node, "anna").pay("anna".into(), 1).await.unwrap();

@@ -44,7 +44,7 @@ async fn new_posts_run_once_after_only_their_sender_was_restored() {
         let receivers = Node::builder()
             .trust(|_| true)
             .listen(format!("mem://restored-{future_epochs}-{later_epochs}"))
-            .entities::<Purse>(MemoryStore::new())
+            .entities::<Purse>("Purse", MemoryStore::new())
             .start()
             .await
             .unwrap();
@@ -91,11 +91,11 @@ async fn results_that_a_restored_sender_does_not_know_do_not_hold_it_up() {
     let receivers = Node::builder()
         .trust(|_| true)
         .listen("mem://restored")
-        .entities::<Purse>(MemoryStore::new())
+        .entities::<Purse>("Purse", MemoryStore::new())
         .start()
         .await
         .unwrap();
-    let node = Node::builder().entities::<Order>(line.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<Order>("Order", line.clone()).start().await.unwrap();
     order(&node, "1").ask("ben".into(), 0, vec![30_000]).await.unwrap();
     line.set_line(Line::Silent);
     node.connect(receivers.address()).await.unwrap();
@@ -132,7 +132,8 @@ async fn a_post_of_the_backup_runs_in_the_restored_receiver_although_that_is_sti
 async fn a_long_queue_goes_on_from_its_backup_under_a_running_node_with_versions_or_without() {
     for store in [Restorable::default(), Restorable::without_versions()] {
         let faults = Faults::default();
-        let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
+        let node =
+            Node::builder().provide(faults.clone()).entities::<Purse>("Purse", store.clone()).start().await.unwrap();
         let pay = async |count| {
             purse(&node, "anna").pay("ben".into(), count).exactly_once().key(count).await.unwrap();
             sleep(SECOND).await;

@@ -56,7 +56,7 @@ async fn run(seed: u64) {
     let lines: Vec<_> = (0..MEMBERS).map(|_| store.other_line()).collect();
     let member = |one: usize| {
         let purses = lines[one].entities::<Purse>().idle(idle).clock_ahead(DAY * ((seed % 3 + one as u64) as u32 % 3));
-        move |builder: NodeBuilder| builder.join(["sim://node0", "sim://node1"]).entities(purses)
+        move |builder: NodeBuilder| builder.join(["sim://node0", "sim://node1"]).entities("Purse", purses)
     };
     let mut nodes = Vec::new();
     for one in 0..MEMBERS {
@@ -125,7 +125,11 @@ async fn run_for_years(seed: u64) {
         let orders = Entities::<Order>::new(own.clone()).idle(idle);
         let faults = faults.clone();
         move |builder: NodeBuilder| {
-            builder.join(["sim://node0", "sim://node1"]).provide(faults).entities(purses).entities(orders)
+            builder
+                .join(["sim://node0", "sim://node1"])
+                .provide(faults)
+                .entities("Purse", purses)
+                .entities("Order", orders)
         }
     };
     let mut nodes = Vec::new();

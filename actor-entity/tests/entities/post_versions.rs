@@ -144,13 +144,13 @@ mod moved {
 async fn a_type_that_moves_to_another_module_keeps_its_states_and_its_open_posts() {
     use moved::{after, before};
     let store = Tripwire::default();
-    let node = Node::builder().entities::<before::Shelf>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<before::Shelf>("Shelf", store.clone()).start().await.unwrap();
     node.entity::<before::Shelf>("far").put(before::Book::default(), None).await.unwrap();
     store.trip(1, false);
     node.entity::<before::Shelf>("near").lend().await.unwrap();
     node.close();
     store.seen(|seen| seen.trip = None);
-    let node = Node::builder().entities::<after::Shelf>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<after::Shelf>("Shelf", store.clone()).start().await.unwrap();
     crate::posts::settled(&store).await;
     assert_eq!(node.entity::<after::Shelf>("near").put(after::Book::default(), None, None).await, Ok(201));
 }
@@ -159,12 +159,12 @@ async fn a_type_that_moves_to_another_module_keeps_its_states_and_its_open_posts
 async fn a_key_survives_an_upgrade_that_adds_an_optional_parameter_and_an_optional_field() {
     use moved::{after, before};
     let store = Tripwire::default();
-    let node = Node::builder().entities::<before::Shelf>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<before::Shelf>("Shelf", store.clone()).start().await.unwrap();
     let shelf = node.entity::<before::Shelf>("1");
     assert_eq!(shelf.put(before::Book::default(), None).exactly_once().key("a").await, Ok(1));
     assert_eq!(shelf.put(before::Book::default(), Some(1)).exactly_once().key("b").await, Ok(2));
     node.shutdown().await;
-    let node = Node::builder().entities::<after::Shelf>(store).start().await.unwrap();
+    let node = Node::builder().entities::<after::Shelf>("Shelf", store).start().await.unwrap();
     let shelf = node.entity::<after::Shelf>("1");
     let put = |key, field, row, added| {
         shelf.put(after::Book { title: None, added: field }, row, added).exactly_once().key(key)
@@ -176,11 +176,11 @@ async fn a_key_survives_an_upgrade_that_adds_an_optional_parameter_and_an_option
 }
 
 async fn old_node(store: &Tripwire) -> Node {
-    Node::builder().entities::<old::Depot>(store.clone()).start().await.unwrap()
+    Node::builder().entities::<old::Depot>("Depot", store.clone()).start().await.unwrap()
 }
 
 async fn new_node(store: &Tripwire) -> Node {
-    Node::builder().entities::<new::Depot>(store.clone()).start().await.unwrap()
+    Node::builder().entities::<new::Depot>("Depot", store.clone()).start().await.unwrap()
 }
 
 #[tokio::test(start_paused = true)]

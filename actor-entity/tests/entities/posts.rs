@@ -156,16 +156,16 @@ async fn a_frozen_sender_has_no_effect_after_its_mark_was_forgotten_or_the_recei
     for (deletes, clock_ahead) in [(false, Duration::ZERO), (true, Duration::ZERO), (false, DAY)] {
         let network = Network::seeded(1);
         let store = Shaky::steady();
-        let receivers = network.node_with(|node| node.entities(store.entities::<Purse>().idle(SECOND))).await;
+        let receivers = network.node_with(|node| node.entities("Purse", store.entities::<Purse>().idle(SECOND))).await;
         let frozen_line = store.other_line();
         let orders = frozen_line.entities::<Order>().clock_ahead(clock_ahead);
-        let frozen = network.node_with(|node| node.entities(orders)).await;
+        let frozen = network.node_with(|node| node.entities("Order", orders)).await;
         frozen.connect(receivers.address()).await.unwrap();
         network.partition(&frozen, &receivers);
         frozen.entity::<Order>("1").refund("ben".into(), 5).await.unwrap();
         frozen_line.set_line(Line::Silent);
 
-        let next = network.node_with(|node| node.entities::<Order>(store.entities())).await;
+        let next = network.node_with(|node| node.entities::<Order>("Order", store.entities())).await;
         next.connect(receivers.address()).await.unwrap();
         settled(&store).await;
         assert_eq!(read(&receivers, "ben").await.cents, 5);
@@ -247,7 +247,8 @@ async fn a_method_that_keeps_panicking_is_tried_again_with_pauses_and_nothing_is
     for in_reply in [false, true] {
         let store = Tripwire::default();
         let faults = Faults::default();
-        let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
+        let node =
+            Node::builder().provide(faults.clone()).entities::<Purse>("Purse", store.clone()).start().await.unwrap();
         let switch = if in_reply { &faults.in_reply } else { &faults.in_deposit };
         switch.store(true, Ordering::Relaxed);
         purse(&node, "anna").pay("ben".into(), 3).await.unwrap();
@@ -265,7 +266,7 @@ async fn a_method_that_keeps_panicking_is_tried_again_with_pauses_and_nothing_is
 async fn a_method_beyond_the_limits_fails_and_changes_nothing() {
     let store = Tripwire::default();
     let faults = Faults::default();
-    let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
+    let node = Node::builder().provide(faults.clone()).entities::<Purse>("Purse", store.clone()).start().await.unwrap();
     let anna = purse(&node, "anna");
     let is_overloaded = |result: Result<(), CallError>, part: &str| {
         assert!(
@@ -353,11 +354,11 @@ async fn the_hook_of_the_receiver_sees_the_posted_method() {
     let refuses = faults.in_deposit.clone();
     let receivers = network
         .node_with(|node| {
-            node.entities::<Purse>(store.clone())
+            node.entities::<Purse>("Purse", store.clone())
                 .authorize(move |_, method| method.method() != "add" || !refuses.load(Ordering::Relaxed))
         })
         .await;
-    let senders = network.node_with(|node| node.entities::<Order>(store.clone())).await;
+    let senders = network.node_with(|node| node.entities::<Order>("Order", store.clone())).await;
     senders.connect(receivers.address()).await.unwrap();
     senders.entity::<Order>("1").refund("ben".into(), 5).await.unwrap();
     sleep(10 * SECOND).await;

@@ -340,16 +340,19 @@ impl Order {
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(crate) fn shop(builder: NodeBuilder, store: &(impl StateStore + Clone)) -> NodeBuilder {
-    builder.provide(Settings { patience: PATIENCE }).entities::<Order>(store.clone()).entities::<Purse>(store.clone())
+    builder
+        .provide(Settings { patience: PATIENCE })
+        .entities::<Order>("Order", store.clone())
+        .entities::<Purse>("Purse", store.clone())
 }
 
 pub(crate) async fn purses(store: impl Into<Entities<Purse>>) -> Node {
-    Node::builder().entities::<Purse>(store).start().await.unwrap()
+    Node::builder().entities::<Purse>("Purse", store).start().await.unwrap()
 }
 
 /// Starts a node that hosts no purses, so that posts to them stay open.
 pub(crate) async fn orders(store: impl Into<Entities<Order>>) -> Node {
-    Node::builder().entities::<Order>(store).start().await.unwrap()
+    Node::builder().entities::<Order>("Order", store).start().await.unwrap()
 }
 
 pub(crate) fn order(node: &Node, key: &str) -> ActorRef<Order> {

@@ -21,7 +21,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 async fn failing(store: &(impl StateStore + Clone)) -> Node {
     let faults = Faults::default();
     faults.in_deposit.store(true, Ordering::Relaxed);
-    Node::builder().provide(faults).entities::<Purse>(store.clone()).start().await.unwrap()
+    Node::builder().provide(faults).entities::<Purse>("Purse", store.clone()).start().await.unwrap()
 }
 
 /// Returns the exports of two purses of 100 cents, with open payments to each other.
@@ -106,7 +106,7 @@ impl Diary {
 #[tokio::test(start_paused = true)]
 async fn an_export_has_the_intact_lines_and_entries_and_names_the_others() {
     let store = Tripwire::default();
-    let node = Node::builder().entities::<Diary>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<Diary>("Diary", store.clone()).start().await.unwrap();
     node.entity::<Diary>("a").fill().await.unwrap();
     node.shutdown().await;
     let (change, entries) = store.steal("Diary", "a").await;
@@ -117,7 +117,7 @@ async fn an_export_has_the_intact_lines_and_entries_and_names_the_others() {
     edits.push(Edit::Put { key: lines[100].0.clone(), value: "damaged".into() });
     store.save_with(vec![(change.unwrap(), edits)]).await.unwrap();
 
-    let node = Node::builder().entities::<Diary>(store).start().await.unwrap();
+    let node = Node::builder().entities::<Diary>("Diary", store).start().await.unwrap();
     node.entity::<Diary>("a").read().await.unwrap_err();
     let text = node.export_entity::<Diary>("a").await.unwrap().unwrap();
     node.import_entity::<Diary>("a", &text).await.unwrap_err();

@@ -44,7 +44,7 @@ async fn plain() -> Tripwire {
 
 /// Runs each list of steps as a method of the older program.
 async fn older(store: impl Into<Entities<OlderChat>>, methods: &[&[Step]]) -> Result<(), String> {
-    let node = Node::builder().entities::<OlderChat>(store).start().await.unwrap();
+    let node = Node::builder().entities::<OlderChat>("OlderChat", store).start().await.unwrap();
     let mut result = Ok(());
     for steps in methods {
         result = result.and(node.entity::<OlderChat>("a").change(steps.to_vec()).await.map(drop));
@@ -245,8 +245,9 @@ async fn states_under_a_name_that_no_member_hosts_are_reported() {
     say(&room, [1]).await;
     node.shutdown().await;
     let member = |builder: NodeBuilder| builder.join(["sim://node0"]);
-    let renamed = network.node_with(|builder| member(builder).entities::<Account>(store.clone())).await;
-    let moved = network.node_with(|builder| member(builder).entities::<Moved>(store.clone())).await;
+    let renamed = network.node_with(|builder| member(builder).entities::<Account>("Account", store.clone())).await;
+    let moved =
+        network.node_with(|builder| member(builder).entities::<Moved>("former::module::Chat", store.clone())).await;
     all_see([&renamed, &moved], 2).await;
     sleep(Duration::from_secs(1)).await;
     for (node, advice) in [(&renamed, r#"(name = "Chat")"#), (&moved, r#"without `name = "former::module::Chat"`"#)] {
@@ -254,7 +255,7 @@ async fn states_under_a_name_that_no_member_hosts_are_reported() {
         assert!(problem.kind == ProblemKind::UnclaimedStates && problem.message.contains(advice), "{problem}");
         assert!(node.is_ready());
     }
-    let host = network.node_with(|builder| member(builder).entities::<Chat>(store.clone())).await;
+    let host = network.node_with(|builder| member(builder).entities::<Chat>("Chat", store.clone())).await;
     all_see([&renamed, &moved, &host], 3).await;
     sleep(Duration::from_secs(1)).await;
     assert_eq!([renamed.health(), moved.health(), host.health()], [[], [], []]);

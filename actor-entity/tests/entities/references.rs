@@ -90,7 +90,7 @@ impl Book {
 async fn host(network: &Network, store: &MemoryStore) -> Node {
     let books = Entities::<Book>::new(store.clone()).idle(Duration::from_secs(10));
     let accounts = Entities::<Account>::new(store.clone()).idle(Duration::from_secs(10));
-    network.node_with(|builder| builder.entities::<Book>(books).entities::<Account>(accounts)).await
+    network.node_with(|builder| builder.entities::<Book>("Book", books).entities::<Account>("Account", accounts)).await
 }
 
 async fn client(network: &Network, host: &Node) -> Node {
@@ -115,7 +115,11 @@ async fn all_work(node: &Node, accounts: Accounts, count: usize, length: usize) 
 async fn a_client_that_knows_one_member_reaches_the_entities_of_the_others() {
     let store = MemoryStore::new();
     let member = |address| {
-        Node::builder().trust(|_| true).listen(address).join(["mem://known"]).entities::<Account>(store.clone())
+        Node::builder()
+            .trust(|_| true)
+            .listen(address)
+            .join(["mem://known"])
+            .entities::<Account>("Account", store.clone())
     };
     let known = member("mem://known").start().await.unwrap();
     let other = member("mem://other").start().await.unwrap();
@@ -261,7 +265,9 @@ async fn references_in_a_message_work_after_it_has_followed_its_entity() {
     let store = MemoryStore::new();
     network.latency(Duration::from_millis(20));
     let member = || {
-        let hosts = |builder: NodeBuilder| builder.entities::<Book>(store.clone()).entities::<Account>(store.clone());
+        let hosts = |builder: NodeBuilder| {
+            builder.entities::<Book>("Book", store.clone()).entities::<Account>("Account", store.clone())
+        };
         network.node_with(move |builder| hosts(builder.join(["sim://node0"])))
     };
     let first = member().await;
@@ -291,7 +297,7 @@ async fn references_in_a_message_work_after_it_has_followed_its_entity() {
 #[tokio::test(start_paused = true)]
 async fn a_weak_reference_to_an_entity_of_another_node_outlives_the_strong_ones() {
     let network = Network::seeded(1);
-    let _host = network.node_with(|node| node.entities::<Journal>(MemoryStore::new())).await;
+    let _host = network.node_with(|node| node.entities::<Journal>("Journal", MemoryStore::new())).await;
     let client = network.node().await;
     let weak = client.entity::<Journal>("a").downgrade();
     for version in [1, 2] {

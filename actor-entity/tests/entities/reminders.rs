@@ -72,7 +72,7 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 const SECOND: Duration = Duration::from_secs(1);
 
 async fn node(store: impl StateStore) -> Node {
-    Node::builder().entities::<Diary>(store).start().await.unwrap()
+    Node::builder().entities::<Diary>("Diary", store).start().await.unwrap()
 }
 
 fn counts<const N: usize>(expected: [(&str, u32); N]) -> BTreeMap<String, u32> {
@@ -190,7 +190,7 @@ async fn each_due_row_is_read_once_however_many_members_and_types_there_are() {
     plan_for_all(&store, COUNT, SystemTime::now() + SECOND * 30).await;
     let mut nodes = Vec::new();
     for _ in 0..4 {
-        nodes.push(network.node_with(|b| b.join(["sim://node0"]).entities::<Diary>(store.clone())).await);
+        nodes.push(network.node_with(|b| b.join(["sim://node0"]).entities::<Diary>("Diary", store.clone())).await);
     }
     sleep(SECOND * 33).await;
     assert_eq!(store.due_of_kind("Diary", u64::MAX, None, 1).await.unwrap().ids, []);
@@ -207,7 +207,7 @@ async fn reminders_are_called_whichever_member_cannot_read_them() {
         let mut nodes = Vec::new();
         for member in 0..2 {
             let store = if member == blind { store.without_reminders() } else { store.clone() };
-            nodes.push(network.node_with(|b| b.join(["sim://node0"]).entities::<Diary>(store)).await);
+            nodes.push(network.node_with(|b| b.join(["sim://node0"]).entities::<Diary>("Diary", store)).await);
         }
         sleep(SECOND * 25).await;
         assert_eq!(store.due_of_kind("Diary", u64::MAX, None, 1).await.unwrap().ids, [], "member {blind}");
@@ -226,7 +226,7 @@ async fn reminders_take_effect_once_whatever_happens_to_the_members() {
         let mut nodes = Vec::new();
         for _ in 0..3 {
             let diaries = store.entities();
-            nodes.push(network.node_with(|b| b.join(["sim://node0"]).entities::<Diary>(diaries)).await);
+            nodes.push(network.node_with(|b| b.join(["sim://node0"]).entities::<Diary>("Diary", diaries)).await);
         }
         for key in 0..ENTITIES {
             let diary: ActorRef<Diary> = nodes[0].entity(key.to_string());
@@ -243,8 +243,8 @@ async fn reminders_take_effect_once_whatever_happens_to_the_members() {
                 _ => {
                     network.crash(&nodes[one]);
                     let diaries = store.entities();
-                    let restarted =
-                        network.restart_with(&nodes[one], |b| b.join(["sim://node0"]).entities::<Diary>(diaries));
+                    let restarted = network
+                        .restart_with(&nodes[one], |b| b.join(["sim://node0"]).entities::<Diary>("Diary", diaries));
                     nodes[one] = restarted.await;
                 }
             }

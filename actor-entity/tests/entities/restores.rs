@@ -145,8 +145,8 @@ async fn simulate(seed: u64) {
     let member = |is_newer: bool| {
         let store = store.clone();
         move |builder: NodeBuilder| match builder.join(["sim://node0", "sim://node1"]) {
-            builder if is_newer => builder.entities(store.entities::<Chat>()),
-            builder => builder.entities(store.entities::<OlderChat>()),
+            builder if is_newer => builder.entities("Chat", store.entities::<Chat>()),
+            builder => builder.entities("Chat", store.entities::<OlderChat>()),
         }
     };
     let mut nodes = Vec::new();

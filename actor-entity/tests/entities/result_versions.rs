@@ -68,7 +68,7 @@ async fn a_repeated_key_gets_its_result_in_the_types_of_the_next_version() {
         let store = Tripwire::default();
         let tills = Entities::<v1::Till>::new(store.clone());
         let tills = if expires { tills.expire_after(Duration::from_secs(3600)) } else { tills };
-        let old = Node::builder().entities(tills).start().await.unwrap();
+        let old = Node::builder().entities("Till", tills).start().await.unwrap();
         let till = old.entity::<v1::Till>("a");
         till.take(5).exactly_once().key("paid").await.unwrap();
         till.take(255).exactly_once().key("refused").await.unwrap_err();
@@ -79,7 +79,7 @@ async fn a_repeated_key_gets_its_result_in_the_types_of_the_next_version() {
         }
         old.shutdown().await;
 
-        let host = network.node_with(|builder| builder.entities::<v2::Till>(store.clone())).await;
+        let host = network.node_with(|builder| builder.entities::<v2::Till>("Till", store.clone())).await;
         let client = network.node().await;
         client.connect(host.address()).await.unwrap();
         let till = if is_remote { &client } else { &host }.entity::<v2::Till>("a");

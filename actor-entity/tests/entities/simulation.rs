@@ -132,7 +132,7 @@ impl Run {
         let Member { node, store, caller } = &mut self.members[one];
         caller.stop().await;
         let contacts = ["sim://node0", "sim://node1"];
-        let build = |builder: NodeBuilder| builder.join(contacts).entities::<Journal>(store.entities());
+        let build = |builder: NodeBuilder| builder.join(contacts).entities::<Journal>("Journal", store.entities());
         *node = self.network.restart_with(node, build).await;
         *caller = self.callers.start(node);
     }

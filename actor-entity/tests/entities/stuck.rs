@@ -41,7 +41,7 @@ impl Shop {
 #[tokio::test(start_paused = true)]
 async fn a_refusal_or_a_panic_does_not_read_the_entries_again() {
     let store = Tripwire::default();
-    let node = Node::builder().entities::<Shop>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<Shop>("Shop", store.clone()).start().await.unwrap();
     let shop = node.entity::<Shop>("a");
     join_all((0..500).map(|key| shop.sell(0, 0, false).exactly_once().key(key))).await;
     shop.sell(100, 1000, false).await.unwrap();
@@ -56,7 +56,7 @@ async fn a_refusal_or_a_panic_does_not_read_the_entries_again() {
 
     // What another node has changed in between is read.
     shop.sell(1, 0, true).await.unwrap_err();
-    let other = Node::builder().entities::<Shop>(store.clone()).start().await.unwrap();
+    let other = Node::builder().entities::<Shop>("Shop", store.clone()).start().await.unwrap();
     assert_eq!(other.entity::<Shop>("a").sell(5, 0, false).exactly_once().key("other").await, Ok(115));
     other.shutdown().await;
     assert_eq!(shop.sell(5, 0, false).exactly_once().key("other").await, Ok(115));
@@ -96,7 +96,7 @@ async fn reminders_without_a_method_are_reported_and_wait_with_growing_pauses() 
     }
     purse(&node, "0").end_after(7 * MINUTE).await.unwrap();
     node.shutdown().await;
-    let node = Node::builder().entities::<Earlier>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<Earlier>("Purse", store.clone()).start().await.unwrap();
     sleep(6 * MINUTE + MINUTE / 6).await;
     let claims = claims_in_a_minute(&store).await;
     assert!(claims <= 30, "{claims} claims");
@@ -117,7 +117,8 @@ async fn reminders_without_a_method_are_reported_and_wait_with_growing_pauses() 
 #[tokio::test(start_paused = true)]
 async fn more_failing_senders_than_may_be_loaded_wait_with_growing_pauses() {
     let store = Tripwire::default();
-    let node = Node::builder().entities(Entities::<Shop>::new(store.clone()).loaded_max(10)).start().await.unwrap();
+    let node =
+        Node::builder().entities("Shop", Entities::<Shop>::new(store.clone()).loaded_max(10)).start().await.unwrap();
     for key in 0..30 {
         node.entity::<Shop>(key.to_string()).sell(0, 1, false).await.unwrap();
     }

@@ -98,7 +98,7 @@ impl<T: Clone + Default + Serialize + DeserializeOwned + Send + Sync + 'static> 
 
 #[tokio::test(start_paused = true)]
 async fn a_generic_entity_posts_to_a_method_that_only_reads() {
-    let node = Node::builder().entities::<Echo<u8>>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Echo<u8>>("Echo<u8>", MemoryStore::new()).start().await.unwrap();
     let echo = node.entity::<Echo<u8>>("hall");
     echo.shout(7).await.unwrap();
     until("the reply arrives", async || echo.all().await.unwrap() == [7, 7]).await;

@@ -205,7 +205,7 @@ async fn a_field_with_a_default_may_be_added_to_a_state_or_removed() {
     let old = node(store.clone()).await;
     assert_eq!(anna(&old).deposit(5).await, Ok(5));
     old.shutdown().await;
-    let new = distributed_actor::Node::builder().entities::<Savings>(store.clone()).start().await.unwrap();
+    let new = distributed_actor::Node::builder().entities::<Savings>("Account", store.clone()).start().await.unwrap();
     assert_eq!(new.entity::<Savings>("anna").credit(2).await, Ok(7));
     new.shutdown().await;
     assert_eq!(anna(&node(store).await).balance().await, Ok(5));
@@ -214,7 +214,7 @@ async fn a_field_with_a_default_may_be_added_to_a_state_or_removed() {
 #[tokio::test(start_paused = true)]
 async fn a_state_that_cannot_be_read_is_kept_and_the_error_names_its_version() {
     let store = MemoryStore::new();
-    let old = distributed_actor::Node::builder().entities::<Dollars>(store.clone()).start().await.unwrap();
+    let old = distributed_actor::Node::builder().entities::<Dollars>("Account", store.clone()).start().await.unwrap();
     old.entity::<Dollars>("anna").set(5).await.unwrap();
     old.shutdown().await;
 
@@ -256,7 +256,7 @@ async fn a_change_that_was_written_succeeds_although_a_later_state_cannot_be_enc
 
     let store = Troubled::new();
     store.set(Trouble::Slow(Duration::from_secs(1)));
-    let node = Node::builder().entities::<Diary>(store).start().await.unwrap();
+    let node = Node::builder().entities::<Diary>("Diary", store).start().await.unwrap();
     let diary = node.entity::<Diary>("anna");
     let (written, refused) = tokio::join!(diary.add(0), async {
         tokio::time::sleep(Duration::from_millis(500)).await;

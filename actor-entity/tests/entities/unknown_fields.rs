@@ -290,7 +290,7 @@ impl NamedAccount {
 /// Lets the newer program rename the account. Returns the balance and the former name.
 async fn rename(store: &MemoryStore, version: u32, owner: &str) -> Result<(u64, String), CallError> {
     let accounts = Entities::<NamedAccount>::new(store.clone()).version(version);
-    let node = Node::builder().entities::<NamedAccount>(accounts).start().await.unwrap();
+    let node = Node::builder().entities::<NamedAccount>("Account", accounts).start().await.unwrap();
     let before = node.entity::<NamedAccount>("anna").rename(owner.into()).await;
     node.shutdown().await;
     before
@@ -322,7 +322,7 @@ async fn an_older_program_keeps_a_new_field_unless_it_was_removed_on_purpose() {
 #[tokio::test(start_paused = true)]
 async fn an_older_program_keeps_the_name_behind_a_reference_in_a_new_field() {
     let store = MemoryStore::new();
-    let newer = async || Node::builder().entities::<NamedAccount>(store.clone()).start().await.unwrap();
+    let newer = async || Node::builder().entities::<NamedAccount>("Account", store.clone()).start().await.unwrap();
     let node = newer().await;
     node.entity::<NamedAccount>("anna").bequeath(Some(node.entity("ben"))).await.unwrap();
     node.shutdown().await;

@@ -57,7 +57,7 @@ impl Page {
 async fn a_state_that_is_too_large_fails_alone() {
     const TIME_MAX: Duration = Duration::from_secs(120);
     let pages = Entities::new(Servers::shared().store().await).store_timeout(TIME_MAX);
-    let node = Node::builder().entities::<Page>(pages).start().await.unwrap();
+    let node = Node::builder().entities::<Page>("Page", pages).start().await.unwrap();
     let large = node.entity::<Page>("large");
     let small = (0..200).map(|key| node.entity::<Page>(key.to_string()));
     let small: Vec<_> = small.collect();

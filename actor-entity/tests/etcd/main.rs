@@ -56,8 +56,11 @@ async fn no_change_is_lost_when_one_of_three_servers_is_killed() {
     for _ in 0..2 {
         let contact = nodes.first().map(|node| node.address().clone());
         let counters = Entities::new(servers.store().await);
-        let builder =
-            Node::builder().trust(|_| true).listen("tcp://127.0.0.1:0").join(contact).entities::<Counter>(counters);
+        let builder = Node::builder()
+            .trust(|_| true)
+            .listen("tcp://127.0.0.1:0")
+            .join(contact)
+            .entities::<Counter>("Counter", counters);
         nodes.push(builder.start().await.unwrap());
     }
     for node in &nodes {

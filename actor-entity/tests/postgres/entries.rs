@@ -30,7 +30,11 @@ impl Register {
 }
 
 async fn node(address: &str) -> Node {
-    Node::builder().entities::<Register>(PostgresStore::connect(address).await.unwrap()).start().await.unwrap()
+    Node::builder()
+        .entities::<Register>("Register", PostgresStore::connect(address).await.unwrap())
+        .start()
+        .await
+        .unwrap()
 }
 
 async fn insert(node: &Node, key: u32) -> usize {

@@ -29,7 +29,7 @@ async fn writes_resume_when_a_standby_replaces_a_silent_primary() {
     assert!(error.to_string().contains("does not support TLS"), "{error}");
 
     let store = PostgresStore::connect(&address(&standby, &primary)).await.unwrap();
-    let node = Node::builder().entities::<Counter>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<Counter>("Counter", store.clone()).start().await.unwrap();
     let counter: ActorRef<Counter> = node.entity("a");
     assert_eq!(counter.add(1).await, Ok(1));
     let written = ask(&client(&primary.address(&database)).await, "SELECT pg_current_wal_flush_lsn()").await;
@@ -62,7 +62,7 @@ async fn a_change_whose_wait_for_the_standby_is_cancelled_is_not_confirmed() {
     // This setting would hide the server's warning.
     let store = PostgresStore::connect(&format!("{address} options=-cclient_min_messages=error")).await.unwrap();
     let counters = Entities::new(store).store_timeout(Duration::from_secs(100));
-    let node = Node::builder().entities::<Counter>(counters).start().await.unwrap();
+    let node = Node::builder().entities::<Counter>("Counter", counters).start().await.unwrap();
     let counter = node.entity::<Counter>("a");
     let administrator = client(&address).await;
     assert_eq!(counter.add(1).await, Ok(1));

@@ -41,7 +41,7 @@ async fn a_machine_that_dies_while_it_loads_entities_keeps_none_of_them_locked()
 
 async fn counters(address: &str, timeout: Duration) -> (Node, Vec<ActorRef<Counter>>) {
     let entities = Entities::new(PostgresStore::connect(address).await.unwrap()).store_timeout(timeout);
-    let node = Node::builder().entities::<Counter>(entities).start().await.unwrap();
+    let node = Node::builder().entities::<Counter>("Counter", entities).start().await.unwrap();
     let counters = (0..50).map(|key| node.entity(key.to_string())).collect();
     (node, counters)
 }

@@ -69,7 +69,7 @@ async fn member(address: &str, contact: Option<&Address>) -> Node {
         .trust(|_| true)
         .listen("tcp://127.0.0.1:0")
         .join(contact.cloned())
-        .entities::<Counter>(counters)
+        .entities::<Counter>("Counter", counters)
         .start()
         .await
         .unwrap()

@@ -101,7 +101,7 @@ async fn commits_are_durable_through_pgbouncer_in_transaction_mode() {
     let other = client(&address).await;
     ask(&other, ONLY_DURABLE).await;
     let counting = stores.into_iter().enumerate().map(|(key, store)| async move {
-        let node = Node::builder().entities::<Counter>(store.unwrap()).start().await.unwrap();
+        let node = Node::builder().entities::<Counter>("Counter", store.unwrap()).start().await.unwrap();
         let counter: ActorRef<Counter> = node.entity(key.to_string());
         for count in 1..=20 {
             assert_eq!(counter.add(1).await, Ok(count));

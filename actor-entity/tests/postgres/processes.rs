@@ -60,7 +60,12 @@ fn be_a_member() {
         let contacts = variable("BANK_CONTACTS");
         let builder =
             Node::builder().trust(|_| true).listen(&*variable("BANK_ADDRESS")).join(contacts.split_terminator(','));
-        let node = builder.entities::<Account>(store.clone()).entities::<Journal>(store).start().await.unwrap();
+        let node = builder
+            .entities::<Account>("Account", store.clone())
+            .entities::<Journal>("Journal", store)
+            .start()
+            .await
+            .unwrap();
         node.register("witness", &node.spawn(Witness)).unwrap();
         println!("listening at {}", node.address());
         // Ends with the process that has started it.

@@ -35,7 +35,7 @@ async fn a_table_of_the_first_release_works_unchanged() {
     let before = ask(&administrator, SHAPE).await;
     let store = PostgresStore::connect(&address).await.unwrap();
     actor_testkit::stores::pages_have_each_due_entity_of_a_kind_once(Arc::new(store.clone())).await;
-    let node = Node::builder().entities::<Counter>(store).start().await.unwrap();
+    let node = Node::builder().entities::<Counter>("Counter", store).start().await.unwrap();
     assert_eq!(node.entity::<Counter>("a").add(1).await, Ok(8));
     assert_eq!(ask(&administrator, SHAPE).await, before);
 }
@@ -96,7 +96,7 @@ async fn thousands_of_long_states_change_at_once_and_one_that_is_refused_fails_a
     for (before, after) in [(0, LENGTH), (LENGTH, 1)] {
         // Unoptimized, encoding the states keeps both workers busy for seconds, and the store's answers wait behind that.
         let entities = Entities::<Page>::new(store.clone()).store_timeout(Duration::from_secs(120));
-        let node = Node::builder().entities(entities).start().await.unwrap();
+        let node = Node::builder().entities("Page", entities).start().await.unwrap();
         let pages: Vec<ActorRef<Page>> = (0..=4000).map(|key| node.entity(key.to_string())).collect();
         let length_of = |number| if number == 2000 { 2 * LENGTH } else { after };
         let calls = pages.iter().enumerate().map(|(n, page)| page.fill(length_of(n)).timeout(Duration::from_secs(300)));

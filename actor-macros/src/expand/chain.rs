@@ -86,6 +86,15 @@ pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream
     GeneratedView { ty, generics, items }
 }
 
+/// What the chain records of one impl.
+#[derive(Clone, Copy)]
+pub(crate) struct PartFacts {
+    /// `true` for the reentrant impl of a protocol. The entries of a further impl say that themselves.
+    pub(crate) is_reentrant: bool,
+    /// `true` if a method takes `&mut self`.
+    pub(crate) is_exclusive: bool,
+}
+
 /// Generates the impl that puts `view` in the chain of `ty`, at the constant `__INDEX`, which the surrounding code
 /// declares. `actor` is the type that `ty` stands for.
 pub(crate) fn part(
@@ -94,7 +103,7 @@ pub(crate) fn part(
     ty: &TokenStream,
     actor: &TokenStream,
     view: &TokenStream,
-    is_reentrant: bool,
+    facts: PartFacts,
 ) -> TokenStream {
     let mut generics = generics.clone();
     generics.params.push(parse_quote!(__Viewed: ?::core::marker::Sized));
@@ -102,13 +111,17 @@ pub(crate) fn part(
     let named = parse_quote!(::core::marker::PhantomData<#view>: #support::Names<Type = __Viewed>);
     generics.make_where_clause().predicates.push(named);
     let (declared, _, bounds) = generics.split_for_impl();
-    let later = is_reentrant_from(support, actor, &quote!({ __INDEX + 1 }));
+    let PartFacts { is_reentrant, is_exclusive } = facts;
+    let next = quote!({ __INDEX + 1 });
+    let is_later_reentrant = is_reentrant_from(support, actor, &next);
+    let is_later_exclusive = is_exclusive_from(support, actor, &next);
     quote! {
         #[automatically_derived]
         impl #declared #support::Part<__INDEX> for #ty #bounds {
             type View = __Viewed;
             type Next = #support::Slot<{ __INDEX + 1 }>;
-            const IS_REENTRANT: ::core::primitive::bool = #is_reentrant || #later;
+            const IS_REENTRANT: ::core::primitive::bool = #is_reentrant || #is_later_reentrant;
+            const IS_EXCLUSIVE: ::core::primitive::bool = #is_exclusive || #is_later_exclusive;
         }
     }
 }
@@ -116,6 +129,11 @@ pub(crate) fn part(
 /// Generates a block that is `true` if one of the actor's parts from `index` on is the reentrant impl of a protocol.
 pub(crate) fn is_reentrant_from(support: &TokenStream, actor: &TokenStream, index: &TokenStream) -> TokenStream {
     quote!({ use #support::NoParts as _; <#support::Parts<#actor, #index>>::IS_REENTRANT })
+}
+
+/// Generates a block that is `true` if one of the actor's parts from `index` on has a method with `&mut self`.
+pub(crate) fn is_exclusive_from(support: &TokenStream, actor: &TokenStream, index: &TokenStream) -> TokenStream {
+    quote!({ use #support::NoParts as _; <#support::Parts<#actor, #index>>::IS_EXCLUSIVE })
 }
 
 /// Generates a block with the `OwnImplInfo` of `ty`, which is empty if `ty` has no own impl in this crate.

@@ -67,6 +67,7 @@ pub(crate) fn implementation(implementation: &Implementation) -> TokenStream {
 
         impl #support::BareActor for #ty where #support::Flag<__IS_BARE>: __Holds {
             type System = #system;
+            type IsExclusive = #support::Flag<false>;
             const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = false;
         }
     }
@@ -94,6 +95,7 @@ fn part(support: &TokenStream, generics: &Generics, ty: &Type, view: &TokenStrea
             type View = #view;
             type Next = #support::Slot<__NEXT>;
             const IS_REENTRANT: ::core::primitive::bool = false;
+            const IS_EXCLUSIVE: ::core::primitive::bool = false;
         }
     }
 }

@@ -56,9 +56,8 @@ fn place(common: &Common<'_>, view: &TokenStream) -> TokenStream {
     let entries = table::entries(common);
     let forwards = table::forwards(common);
     let called = table::called(common);
-    // The chain records this only for impls of protocols. The entries of a further impl say it themselves.
-    let is_reentrant = false;
-    let part_impl = chain::part(support, &actor.generics, ty, ty, &quote!(__Extension), is_reentrant);
+    let facts = chain::PartFacts { is_reentrant: false, is_exclusive: actor.is_exclusive() };
+    let part_impl = chain::part(support, &actor.generics, ty, ty, &quote!(__Extension), facts);
     quote! {
         const __OWN_IMPL: #support::OwnImplInfo = #own_impl;
         const __IS_PLACED: ::core::primitive::bool = {

@@ -13,6 +13,7 @@ use super::{
     common::{allow, support, system},
     editor_chain,
     numbers::{self, ImplSeries},
+    table,
 };
 use crate::{editor, model::Implementation, tokens};
 
@@ -94,8 +95,10 @@ fn concrete(implementation: &Implementation) -> TokenStream {
     // Each of these two is the actor if its condition holds. Otherwise the impls for it have no effect.
     let in_chain = numbers::chosen(&support, &quote!(__IS_PART));
     let bare = numbers::chosen(&support, &quote!(!__HAS_OWN_IMPL && __EARLIER == 0));
-    let part = chain::part(&support, generics, &in_chain, &ty, &quote!(#protocol), options.reentrant.is_some());
+    let part = chain::part(&support, generics, &in_chain, &ty, &quote!(#protocol), facts(implementation));
     let is_reentrant = chain::is_reentrant_from(&support, &ty, &quote!(0));
+    let stored = table::stored(&support, &quote!(STORED), &ty);
+    let is_exclusive = chain::is_exclusive_from(&support, &ty, &quote!(0));
     quote! {
         const _: [(); #state] = [];
 
@@ -120,7 +123,9 @@ fn concrete(implementation: &Implementation) -> TokenStream {
         #[automatically_derived]
         impl #support::BareActor for #bare {
             type System = #system;
+            type IsExclusive = #support::Flag<#is_exclusive>;
             const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = #is_reentrant;
+            #stored
         }
     }
 }
@@ -138,7 +143,8 @@ fn generic(implementation: &Implementation) -> TokenStream {
         let entry = if tokens::has_arguments(&implementation.ty) {
             TokenStream::new()
         } else {
-            quote!(#support::inventory::submit! { #support::RegisteredImplementation::open::<#ty>() })
+            let is_exclusive = implementation.is_exclusive;
+            quote!(#support::inventory::submit! { #support::RegisteredImplementation::open::<#ty>(#is_exclusive) })
         };
         return quote! {
             #[automatically_derived]
@@ -148,13 +154,20 @@ fn generic(implementation: &Implementation) -> TokenStream {
     }
     let number = numbers::number(ident, ImplSeries::GenericProtocols, &tokens::text(protocol));
     let part = index_in_instance(implementation).map(|index| {
-        let part = chain::part(&support, generics, &ty, &ty, &quote!(#protocol), options.reentrant.is_some());
+        let part = chain::part(&support, generics, &ty, &ty, &quote!(#protocol), facts(implementation));
         quote!(const __INDEX: ::core::primitive::usize = #index; #part)
     });
     quote! {
         #[automatically_derived]
         impl #declared #support::ProtocolSlot<#protocol, #number> for #ty #bounds {}
         #part
+    }
+}
+
+fn facts(implementation: &Implementation) -> chain::PartFacts {
+    chain::PartFacts {
+        is_reentrant: implementation.options.reentrant.is_some(),
+        is_exclusive: implementation.is_exclusive,
     }
 }
 

@@ -75,6 +75,7 @@ fn failed_part(common: &Common<'_>) -> TokenStream {
             type View = #support::Failed<#support::Checked<(), __IS_PLACED>>;
             type Next = ();
             const IS_REENTRANT: ::core::primitive::bool = false;
+            const IS_EXCLUSIVE: ::core::primitive::bool = false;
         }
     }
 }

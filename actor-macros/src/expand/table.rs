@@ -5,7 +5,7 @@
 //! - `CALLED` has the descriptions of the methods.
 
 use proc_macro2::TokenStream;
-use quote::{quote, quote_spanned};
+use quote::{ToTokens, quote, quote_spanned};
 
 use super::{
     chain,
@@ -24,20 +24,24 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     let entries = entries(common);
     let later = later(common, &quote!(1));
     let is_reentrant = chain::is_reentrant_from(support, &quote!(Self), &quote!(#first_part));
+    let is_exclusive = is_exclusive(common);
     let names = names_are_new(common);
     let method_list = method_list(common);
     let hooks = hooks::items(common);
     let handler_impls = hooks::handler_impls(common);
     let actor_constants = actor_constants(common);
+    let stored = stored(support, &quote!(__STORED), &quote!(Self));
     let reply_methods = on_reply::table(common);
     quote! {
         #later
 
         #[automatically_derived]
         impl #declared #support::DistributedActor for #implementor #bounds {
+            type __IsExclusive = #support::Flag<#is_exclusive>;
             const METHODS: &'static [#support::Entry<Self>] = #entries;
             const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = #is_reentrant;
             #actor_constants
+            #stored
             #hooks
             #reply_methods
         }
@@ -47,6 +51,27 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
         #handler_impls
         #names
     }
+}
+
+/// Generates the constant that says whether a method of any of the actor's impls takes `&mut self`.
+///
+/// A constant in a type cannot name generic parameters, so the other impls of a generic actor are checked at its spawn.
+fn is_exclusive(common: &Common<'_>) -> TokenStream {
+    let Common { support, ty, actor, first_part, .. } = common;
+    if actor.is_exclusive() || !actor.generics.params.is_empty() || editor::is_active() {
+        return actor.is_exclusive().to_token_stream();
+    }
+    chain::is_exclusive_from(support, ty, &quote!(#first_part))
+}
+
+/// Generates the constant with this `name` that says how `actor` is stored, if it can be an entity.
+pub(crate) fn stored(support: &TokenStream, name: &TokenStream, actor: &TokenStream) -> TokenStream {
+    editor::only_for_rustc(quote! {
+        const #name: ::core::option::Option<#support::StoredType> = {
+            use #support::NotStored as _;
+            <#support::MaybeStored<#actor>>::STORED
+        };
+    })
 }
 
 /// Generates the actor's name, its choice for cancellation and, if its type has generic arguments, the search for its generic impls of protocols.

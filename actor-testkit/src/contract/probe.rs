@@ -292,7 +292,7 @@ pub struct Bystander<S: ActorSystem> {
 #[distributed_actor(system = S, crate = actor_core)]
 impl<S: ActorSystem> Bystander<S> {
     #[distributed]
-    pub fn add(&mut self, more: u64) -> u64 {
+    pub fn add(&self, more: u64) -> u64 {
         let _ = more;
         panic!("a bystander is never called")
     }

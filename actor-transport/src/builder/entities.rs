@@ -26,6 +26,10 @@ impl NodeBuilder {
     ///
     /// An entity is an actor that is addressed by its key: see [`Node::entity`]. Call this once for each type.
     ///
+    /// `name` is the name under which the states are stored, such as `"Account"`, or `"Cell<u8>"` for a generic type. It
+    /// has to be the type's own name, or the one in its `#[distributed_actor(name = "..")]`. Otherwise
+    /// [`start`](Self::start) fails, so that a type cannot lose its states by being renamed.
+    ///
     /// The type's state is created with `Default` and stored with serde. A method with `&mut self` replies when its
     /// change is durable. A method with `&self` writes nothing.
     ///
@@ -51,7 +55,7 @@ impl NodeBuilder {
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/entity.md"))]
     #[must_use]
-    pub fn entities<A>(mut self, store: impl Into<EntityOptions<A>>) -> Self
+    pub fn entities<A>(mut self, name: &str, store: impl Into<EntityOptions<A>>) -> Self
     where
         A: DistributedActor<System = Node> + Default + Serialize + DeserializeOwned,
     {
@@ -73,7 +77,15 @@ impl NodeBuilder {
             let host = Host::<A>::erased(&node, inner.id, options, Arc::new(Owners(inner.clone())));
             HostedType { ty: TypeId::of::<A>(), is_shared, guest_methods, former_kind, host }
         });
-        self.entity_types.0.push(EntityType { kind, former_kind, is_reentrant: A::IS_REENTRANT, guests, host });
+        let stated_kind = name.into();
+        self.entity_types.0.push(EntityType {
+            kind,
+            stated_kind,
+            former_kind,
+            is_reentrant: A::IS_REENTRANT,
+            guests,
+            host,
+        });
         self.label(label(kind), store).label(FORMAT_LABEL.0, FORMAT_LABEL.1)
     }
 }

@@ -7,8 +7,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorRef, Callable, DistributedActor, MethodSchema, MethodTypes, NodeId, Reserved, SpawnOptions,
-    SystemError, reserve, spawn, spawn_with, try_spawn_with,
+    ActorId, ActorRef, Callable, ClonedServer, DistributedActor, MethodSchema, MethodTypes, NodeId, Reserved,
+    SpawnOptions, SystemError, reserve, spawn, spawn_with, try_spawn_with,
 };
 
 use super::{CloseGuard, HandleRole, Inner, Node, NodeStage, PeerLink, actors::lookup, connect::peers::PeerInfo};
@@ -224,12 +224,12 @@ impl Node {
     /// Calls run at the same time on all threads of the runtime, and **a panic fails only its own call**. Use the reference
     /// like that of any actor.
     ///
-    /// - **State.** The clone is dropped when its call ends, with all that a `&mut self` method has changed in it. Keep the
-    ///   server cheap to clone, and put shared state into an `Arc`.
+    /// - **State.** The methods take `&self`, or the call of this function does not compile. Keep what changes in an `Arc`,
+    ///   which also makes the server cheap to clone.
     /// - **Order.** Calls may begin and end in any order. Await a call before you make one that depends on it.
-    /// - **Hooks.** The methods under `#[on_start]` and `#[on_stop]` run once, on the original, and the clones are made from
-    ///   what `#[on_start]` has left. Everything else gets a clone and loses its changes, also a timer, `when_local` or
-    ///   `#[on_terminated]`. A panic in a hook ends the server.
+    /// - **Hooks.** The methods under `#[on_start]` and `#[on_stop]` run once, on the original, and may take `&mut self`. A panic
+    ///   in a hook ends the server. The closures of `when_local`, `ctx.after` and `ctx.every` also get the original, and no call
+    ///   begins while they run. Later calls see their changes.
     /// - **The [`Context`](actor_core::Context)** is that of the whole server. So `ctx.stop()` stops the server, and a task of
     ///   `ctx.spawn_task` outlives its call. A method may call its own server.
     /// - **Limits.** Up to 65,536 calls run at once, of which up to 128 have not reached their first await. Further ones wait in
@@ -242,9 +242,13 @@ impl Node {
     /// - **Ends.** `stop` lets the running calls finish, which may still call the server's methods without a condition. `kill`
     ///   cuts them short.
     ///
+    /// # Panics
+    /// If a method takes `&mut self` where the compiler cannot see it, as in a generic impl of a protocol.
+    ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/spawn_cloned.md"))]
     #[must_use = "a server ends when the last reference to it is dropped; `retain` keeps it without one"]
-    pub fn spawn_cloned<A: DistributedActor<System = Self> + Clone>(&self, server: A) -> ActorRef<A> {
+    #[track_caller]
+    pub fn spawn_cloned<A: ClonedServer<System = Self>>(&self, server: A) -> ActorRef<A> {
         actor_core::spawn_cloned(self, server)
     }
 
@@ -257,7 +261,7 @@ impl Node {
     /// If the options have a `dispatcher`, or `supervised`.
     #[must_use = "a server ends when the last reference to it is dropped; `retain` keeps it without one"]
     #[track_caller]
-    pub fn spawn_cloned_with<A: DistributedActor<System = Self> + Clone>(
+    pub fn spawn_cloned_with<A: ClonedServer<System = Self>>(
         &self,
         server: A,
         options: SpawnOptions<A>,

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 /// Starts a node of the shop.
 pub(crate) async fn open(node: NodeBuilder, store: Arc<dyn StateStore>) -> Result<Node, SystemError> {
-    let node = node.entities::<Cart>(store.clone()).entities::<Stock>(store.clone());
-    let node = node.entities::<Order>(store.clone()).entities::<Account>(store);
+    let node = node.entities::<Cart>("Cart", store.clone()).entities::<Stock>("Stock", store.clone());
+    let node = node.entities::<Order>("Order", store.clone()).entities::<Account>("Account", store);
     let node = node.provide(Prices([("milk", 120), ("tea", 450)].into())).start().await?;
     node.register("payments", &node.spawn(Payments))?;
     Ok(node)

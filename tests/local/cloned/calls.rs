@@ -1,11 +1,8 @@
 //! How the calls of a cloned server run.
 
-use std::{
-    cell::Cell,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicUsize, Ordering::SeqCst},
-    },
+use std::sync::{
+    Arc, OnceLock,
+    atomic::{AtomicUsize, Ordering::SeqCst},
 };
 
 use actor_testkit::Network;
@@ -94,7 +91,7 @@ impl Hall {
 #[distributed_actor]
 impl Hall {
     #[distributed]
-    fn wait(&mut self) {
+    fn wait(&self) {
         self.block();
     }
 
@@ -206,33 +203,33 @@ async fn the_calls_of_a_reentrant_protocol_have_their_own_contexts_and_panics() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_need_not_be_sync_and_survives_panics_of_clone_and_drop() {
-    struct Moody(Cell<u8>);
+async fn a_server_survives_panics_of_clone_and_drop() {
+    struct Moody(AtomicUsize);
 
     impl Clone for Moody {
         fn clone(&self) -> Self {
-            self.0.set(self.0.get() + 1);
-            assert!(self.0.get() != 2, "no clone");
-            Self(self.0.clone())
+            let number = self.0.fetch_add(1, SeqCst) + 1;
+            assert!(number != 2, "no clone");
+            Self(number.into())
         }
     }
 
     impl Drop for Moody {
         fn drop(&mut self) {
-            assert!(self.0.get() != 3, "no drop");
+            assert!(self.0.load(SeqCst) != 3, "no drop");
         }
     }
 
     #[distributed_actor]
     impl Moody {
         #[distributed]
-        fn number(&self) -> u8 {
-            self.0.get()
+        fn number(&self) -> usize {
+            self.0.load(SeqCst)
         }
     }
 
     let node = Node::builder().start().await.unwrap();
-    let moody = node.spawn_cloned(Moody(Cell::new(0)));
+    let moody = node.spawn_cloned(Moody(0.into()));
     for expected in [Some(1), None, Some(3), Some(4)] {
         assert_eq!(moody.number().await.ok(), expected);
     }

@@ -30,19 +30,22 @@ impl Drop for Audited {
     }
 }
 
-#[distributed_actor(reentrant)]
+#[distributed_actor]
 impl Audited {
     #[distributed]
-    fn plain(&mut self) {}
+    fn plain(&self) {}
 
     #[distributed]
-    async fn alone(&mut self, awaits: bool, panics: bool) {
+    async fn alone(&self, awaits: bool, panics: bool) {
         if awaits {
             yield_now().await;
         }
         assert!(!panics, "expected");
     }
+}
 
+#[distributed_actor(extend, reentrant)]
+impl Audited {
     #[distributed]
     async fn shared(&self) {
         yield_now().await;

@@ -2,6 +2,7 @@
 
 mod blocking;
 mod calls;
+mod changes;
 mod dropping;
 mod ends;
 mod model;
@@ -74,15 +75,14 @@ impl Server {
     }
 
     #[distributed]
-    fn add(&mut self, number: u64) -> u64 {
+    fn add(&self, number: u64) -> u64 {
         assert!(number != 0, "zero");
-        self.own += number;
-        self.own
+        self.own + number
     }
 
     /// Waits for a permit, and then acts like `add`.
     #[distributed]
-    async fn add_later(&mut self, number: u64) -> u64 {
+    async fn add_later(&self, number: u64) -> u64 {
         self.shared.begun.fetch_add(1, SeqCst);
         self.shared.gate.acquire().await.unwrap().forget();
         self.shared.note(number);
@@ -90,13 +90,13 @@ impl Server {
     }
 
     #[distributed]
-    async fn depth(&mut self, levels: u64, #[ctx] ctx: &Context<Self>) -> u64 {
+    async fn depth(&self, levels: u64, #[ctx] ctx: &Context<Self>) -> u64 {
         if levels == 0 { 0 } else { ctx.actor_ref().depth(levels - 1).await.unwrap() + 1 }
     }
 
     /// Waits for a permit, and then calls its own server.
     #[distributed]
-    async fn add_nested(&mut self, #[ctx] ctx: &Context<Self>) -> Option<u64> {
+    async fn add_nested(&self, #[ctx] ctx: &Context<Self>) -> Option<u64> {
         self.add_later(1).await;
         ctx.actor_ref().add(2).await.ok()
     }
@@ -126,7 +126,7 @@ impl Server {
     }
 
     #[distributed]
-    async fn until_stopping(&mut self, #[ctx] ctx: &Context<Self>) {
+    async fn until_stopping(&self, #[ctx] ctx: &Context<Self>) {
         self.shared.begun.fetch_add(1, SeqCst);
         std::future::poll_fn(|_| if ctx.is_stopping() { std::task::Poll::Ready(()) } else { std::task::Poll::Pending })
             .await;

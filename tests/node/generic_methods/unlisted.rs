@@ -13,12 +13,12 @@ struct Index(Vec<u32>);
 #[distributed_actor]
 impl Index {
     #[local]
-    fn with<R: Send + 'static>(&mut self, change: impl FnOnce(&mut Self) -> R + Send + 'static) -> R {
-        change(self)
+    fn with<R: Send + 'static>(&self, look: impl FnOnce(&Self) -> R + Send + 'static) -> R {
+        look(self)
     }
 
     #[local]
-    async fn later<F, W, T, E>(&mut self, make: F) -> Result<T, E>
+    async fn later<F, W, T, E>(&self, make: F) -> Result<T, E>
     where
         F: FnOnce(usize) -> W,
         W: Future<Output = Result<T, E>>,

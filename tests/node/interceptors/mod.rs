@@ -64,20 +64,20 @@ impl Till {
     }
 
     #[distributed]
-    fn pay(&mut self, number: u32) -> u32 {
+    fn pay(&self, number: u32) -> u32 {
         self.0.push(number);
         number
     }
 
     #[distributed(cancellable)]
-    async fn pay_slowly(&mut self, number: u32, time: Duration) -> u32 {
+    async fn pay_slowly(&self, number: u32, time: Duration) -> u32 {
         self.0.push(number);
         sleep(time).await;
         number
     }
 
     #[distributed]
-    fn pay_with(&mut self, number: u32, _load: Vec<u8>) {
+    fn pay_with(&self, number: u32, _load: Vec<u8>) {
         self.0.push(number);
     }
 

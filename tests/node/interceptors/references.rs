@@ -62,12 +62,12 @@ async fn a_call_that_has_waited_for_its_server_gets_a_fresh_token() {
 
 #[distributed_actor]
 trait Payee {
-    async fn credit(&mut self, number: u32) -> u32;
+    async fn credit(&self, number: u32) -> u32;
 }
 
 #[distributed_actor]
 impl Payee for Till {
-    async fn credit(&mut self, number: u32) -> u32 {
+    async fn credit(&self, number: u32) -> u32 {
         self.pay(number)
     }
 }

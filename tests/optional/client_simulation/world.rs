@@ -130,7 +130,7 @@ impl World {
             }
         }
         if self.plan.reference == Reference::Entity && place == 0 {
-            builder = builder.entities::<Clerk>(self.store.clone());
+            builder = builder.entities::<Clerk>("Clerk", self.store.clone());
         }
         let node = builder.start().await.unwrap();
         self.register(&node, place);

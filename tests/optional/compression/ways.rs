@@ -130,7 +130,7 @@ async fn a_stored_result_is_plain_and_is_compressed_for_each_caller_anew() {
     for compresses in [true, false, true] {
         let builder = || if compresses { lz4(Node::builder()) } else { Node::builder() };
         let journals = Entities::new(store.clone()).open_to_guests().guest_methods(["append", "copy_to", "texts"]);
-        let server = builder().listen("mem://?").entities::<Journal>(journals).start().await.unwrap();
+        let server = builder().listen("mem://?").entities::<Journal>("Journal", journals).start().await.unwrap();
         let client = builder().start().await.unwrap();
         client.connect(server.address()).await.unwrap();
         let journal: ActorRef<Journal> = client.entity("main");
@@ -148,7 +148,7 @@ async fn a_stored_result_is_plain_and_is_compressed_for_each_caller_anew() {
 async fn posts_arrive_once_between_members_that_compress() {
     let network = Network::seeded(7);
     let store = MemoryStore::new();
-    let [node, _other] = network.cluster(|builder| lz4(builder).entities::<Journal>(store.clone())).await;
+    let [node, _other] = network.cluster(|builder| lz4(builder).entities::<Journal>("Journal", store.clone())).await;
     let text = log(5000);
     let keys: Vec<_> = (0..8).map(|number| format!("copy {number}")).collect();
     for key in &keys {

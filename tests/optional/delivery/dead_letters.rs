@@ -91,11 +91,6 @@ impl Disk {
         ctx.call_after(MS, |me| me.text());
         ctx.attach(futures::stream::iter([()]), |me, ()| me.later());
     }
-
-    #[distributed]
-    fn post(&mut self, #[ctx] ctx: &Context<Self>) {
-        ctx.post(ctx.entity::<Self>("other").text());
-    }
 }
 
 struct Shared;
@@ -170,7 +165,7 @@ async fn the_error_of_a_message_is_one_dead_letter_with_its_text() {
             let mut is_first = true;
             let build = |node: NodeBuilder| {
                 let node = letters.collect(node);
-                if std::mem::take(&mut is_first) { node.entities::<Disk>(store.clone()) } else { node }
+                if std::mem::take(&mut is_first) { node.entities::<Disk>("Disk", store.clone()) } else { node }
             };
             let [server, client] = Network::seeded(1).cluster(build).await;
             let local = match kind {
@@ -204,11 +199,18 @@ async fn the_error_of_a_message_is_one_dead_letter_with_its_text() {
 #[tokio::test(start_paused = true)]
 async fn the_error_of_a_timer_a_stream_a_post_or_a_local_method_is_a_dead_letter() {
     let letters = Letters::default();
-    let node = Network::seeded(1).node_with(|node| letters.collect(node).entities::<Disk>(MemoryStore::new())).await;
+    let node = Network::seeded(1)
+        .node_with(|node| {
+            letters
+                .collect(node)
+                .entities::<Poster>("Poster", MemoryStore::new())
+                .entities::<Disk>("Disk", MemoryStore::new())
+        })
+        .await;
     let disk = node.spawn(Disk);
     disk.take_inputs().await.unwrap();
     assert_eq!(letters.take().await, ["later: the disk is full", "text: the disk is full"]);
-    node.entity::<Disk>("first").post().await.unwrap();
+    node.entity::<Poster>("first").post().await.unwrap();
     assert_eq!(letters.take().await, ["text: the disk is full"]);
     let shared = node.spawn(Shared);
     shared.later().send().unwrap();
@@ -273,5 +275,16 @@ async fn messages_that_may_be_lost_with_their_connection_are_logged() {
         }
         sleep(SECOND).await;
         assert_eq!(log.lines(&["may not have arrived", "=3"]).len(), usize::from(!is_confirmed), "{}", log.text());
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Poster;
+
+#[distributed_actor]
+impl Poster {
+    #[distributed]
+    fn post(&mut self, #[ctx] ctx: &Context<Self>) {
+        ctx.post(ctx.entity::<Disk>("other").text());
     }
 }

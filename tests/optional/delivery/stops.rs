@@ -27,18 +27,18 @@ macro_rules! worker {
         #[distributed_actor(system = $system)]
         impl $name {
             #[distributed]
-            async fn work(&mut self) {
+            async fn work(&self) {
                 sleep(10 * MS).await;
                 self.0.fetch_add(1, SeqCst);
             }
 
             #[distributed]
-            async fn wait_for_stop(&mut self, #[ctx] ctx: &Context<Self>) {
+            async fn wait_for_stop(&self, #[ctx] ctx: &Context<Self>) {
                 poll_fn(|_| if ctx.is_stopping() { Poll::Ready(()) } else { Poll::Pending }).await;
             }
 
             #[distributed]
-            async fn wait_for_stop_of(&mut self, other: ActorRef<$name>) {
+            async fn wait_for_stop_of(&self, other: ActorRef<$name>) {
                 other.wait_for_stop().await.unwrap();
             }
 

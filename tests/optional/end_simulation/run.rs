@@ -55,7 +55,7 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
     });
     if plan.kind == Kind::Entity {
         let idle = if plan.end == End::LastReference { plan.time(20) } else { LONG * 100 };
-        builder = builder.entities::<A>(Entities::new(MemoryStore::new()).idle(idle));
+        builder = builder.entities::<A>(actor_core::kind_of::<A>(), Entities::new(MemoryStore::new()).idle(idle));
     }
     let node = builder.start().await.unwrap();
     let other = node.spawn(Other::default());

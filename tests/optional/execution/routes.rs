@@ -10,7 +10,7 @@ pub(super) const ROUTES: [Route; 2] = [Route::Member, Route::Entity];
 
 pub(super) fn builder(route: Route) -> NodeBuilder {
     match route {
-        Route::Entity => Node::builder().entities::<Probe>(MemoryStore::new()),
+        Route::Entity => Node::builder().entities::<Probe>("Probe", MemoryStore::new()),
         _ => Node::builder().trust(|_| true).join(None::<&str>),
     }
 }

@@ -47,7 +47,7 @@ macro_rules! shop {
         #[distributed_actor(system = $system)]
         impl $name {
             #[distributed]
-            async fn buy(&mut self) {
+            async fn buy(&self) {
                 self.books.clone().sell().await;
             }
 

@@ -80,7 +80,7 @@ bank!(Purse, Teller, LoopbackSystem);
 
 /// Returns a bank whose two accounts it reaches in the way with this number, and the nodes.
 async fn open_bank(network: &Network, way: u64) -> (ActorRef<Bank>, Bank, [Node; 3]) {
-    let home = network.node_with(|node| node.entities::<Account>(MemoryStore::new())).await;
+    let home = network.node_with(|node| node.entities::<Account>("Account", MemoryStore::new())).await;
     let [other, client] = network.nodes().await;
     let mut accounts = Vec::new();
     for name in ["from", "to"] {

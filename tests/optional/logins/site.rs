@@ -237,7 +237,7 @@ impl Site {
             None => Ok(call),
         });
         let accounts = Entities::new(MemoryStore::new()).open_to_guests().guest_methods(["work", "reader", "present"]);
-        let server = builder.entities::<Account>(accounts).start().await.unwrap();
+        let server = builder.entities::<Account>("Account", accounts).start().await.unwrap();
         for name in ["desk", "book"] {
             server.register(name, &server.spawn(Desk { runs: self.runs.clone(), ..Desk::default() })).unwrap();
         }

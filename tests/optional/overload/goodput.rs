@@ -51,8 +51,9 @@ impl Scene {
     async fn new(seed: u64, server: Server, way: Way, queue_time_max: Duration) -> Self {
         let network = Network::seeded(seed);
         network.latency(MS);
-        let node =
-            network.node_with(|node| with_queue_time(node, queue_time_max).entities::<Hot>(MemoryStore::new())).await;
+        let node = network
+            .node_with(|node| with_queue_time(node, queue_time_max).entities::<Hot>("Hot", MemoryStore::new()))
+            .await;
         let places = if matches!(server, Server::Of(Kind::Actor) | Server::Entity) { 1 } else { 4 };
         let kind = if let Server::Of(kind) = server { kind } else { Kind::Pool };
         let (service, _) = kind.spawn(&node, places);

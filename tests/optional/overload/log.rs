@@ -123,7 +123,8 @@ async fn an_overload_that_comes_and_goes_has_four_lines_and_the_last_one_is_alwa
 #[tokio::test(start_paused = true)]
 async fn a_thousand_overloaded_entities_get_five_warnings_and_do_not_hide_a_server() {
     let (log, _guard) = Log::capture();
-    let node = with_queue_time(Node::builder(), 50 * MS).entities::<Hot>(MemoryStore::new()).start().await.unwrap();
+    let node =
+        with_queue_time(Node::builder(), 50 * MS).entities::<Hot>("Hot", MemoryStore::new()).start().await.unwrap();
     let entities: Vec<_> = (0..1000).map(|number| node.entity::<Hot>(format!("hot\n{number}"))).collect();
     join_all(entities.iter().flat_map(|entity| [entity.work(100), entity.work(100)])).await;
     let warnings = log.take();

@@ -1,5 +1,10 @@
 //! `SpawnOptions` for pools, cloned servers, children and supervised children.
 
+use std::sync::{
+    Arc,
+    atomic::{AtomicU32, Ordering::SeqCst},
+};
+
 use actor_core::catch_panic;
 use actor_testkit::Network;
 use distributed_actor::{
@@ -12,19 +17,18 @@ use tokio::time::sleep;
 use super::{Gated, MS, SECOND, is_refused};
 
 #[derive(Clone, Default)]
-struct Clerk(u32);
+struct Clerk(Arc<AtomicU32>);
 
 #[distributed_actor]
 impl Clerk {
     #[distributed]
-    async fn work(&mut self, ms: u32) -> u32 {
+    async fn work(&self, ms: u32) -> u32 {
         sleep(ms * MS).await;
-        self.0 += 1;
-        self.0
+        self.0.fetch_add(1, SeqCst) + 1
     }
 
     #[distributed]
-    fn crash(&mut self) {
+    fn crash(&self) {
         panic!("on purpose");
     }
 
@@ -40,16 +44,16 @@ impl Clerk {
 
     #[local]
     fn hire(&self, options: SpawnOptions<Clerk>, #[ctx] ctx: &Context<Self>) -> ActorRef<Clerk> {
-        ctx.spawn_with(Clerk(0), options)
+        ctx.spawn_with(Clerk::default(), options)
     }
 }
 
 /// Spawns a clerk with one state in each way. The trees keep their children alive.
 async fn clerks(node: &Node, options: &SpawnOptions<Clerk>) -> (Vec<ActorRef<Clerk>>, [Tree<Node>; 2]) {
-    let parent = node.spawn(Clerk(0));
+    let parent = node.spawn(Clerk::default());
     let supervisor = Supervisor::builder(Strategy::OneForOne)
         .child(Child::new("plain", Clerk::default).options(options.clone()))
-        .child(Child::wired("wired", |_| Ok(Clerk(0))).options(options.clone()))
+        .child(Child::wired("wired", |_| Ok(Clerk::default())).options(options.clone()))
         .child(Child::pool("pool", 1, Clerk::default).options(options.clone()));
     let tree = supervisor.start(node).await.unwrap();
     let dynamic = Supervisor::dynamic(|(): ()| Clerk::default).options(options.clone()).start(node).await.unwrap();
@@ -78,7 +82,7 @@ async fn each_kind_of_actor_obeys_its_mailbox_and_its_overflow_policy() {
     for (overflow, refused) in [(Overflow::Reject, [3, 4]), (Overflow::DropOldest, [1, 2])] {
         let options = SpawnOptions::new().mailbox(2).overflow(overflow);
         let (mut clerks, _trees) = clerks(&node, &options).await;
-        clerks.push(node.spawn_cloned_with(Clerk(0), options.concurrency(1)));
+        clerks.push(node.spawn_cloned_with(Clerk::default(), options.concurrency(1)));
         for (way, clerk) in clerks.iter().enumerate() {
             assert_eq!(refused_of(clerk, 5).await, refused, "way {way}");
         }
@@ -90,7 +94,7 @@ async fn a_short_mailbox_refuses_no_call_for_which_a_worker_is_free() {
     let node = Node::builder().start().await.unwrap();
     let options = SpawnOptions::new().mailbox(2).overflow(Overflow::Reject);
     let pool = node.spawn_pool_with(8, Clerk::default, options.clone());
-    for server in [pool, node.spawn_cloned_with(Clerk(0), options.concurrency(8))] {
+    for server in [pool, node.spawn_cloned_with(Clerk::default(), options.concurrency(8))] {
         assert_eq!(refused_of(&server, 12).await, [10, 11]);
     }
 }
@@ -102,7 +106,7 @@ async fn each_kind_of_actor_obeys_its_timeout_and_stays_local() {
     other.connect(node.address()).await.unwrap();
     let options = SpawnOptions::new().call_timeout(30 * SECOND).local_only();
     let (mut clerks, _trees) = clerks(&node, &options).await;
-    clerks.push(node.spawn_cloned_with(Clerk(0), options));
+    clerks.push(node.spawn_cloned_with(Clerk::default(), options));
     for clerk in clerks {
         assert_eq!(clerk.work(20_000).await, Ok(1));
         let worker = clerk.me().await.unwrap();
@@ -133,8 +137,8 @@ async fn an_option_that_cannot_be_obeyed_is_refused_by_its_name() {
     let on_thread = SpawnOptions::new().dispatcher(&Dispatcher::thread("office").unwrap());
     let supervised = SpawnOptions::new().supervised();
     let limited = SpawnOptions::<Gated>::new().concurrency(1);
-    assert!(refusal(&|| drop(node.spawn_cloned_with(Clerk(0), on_thread.clone()))).contains("`dispatcher`"));
-    assert!(refusal(&|| drop(node.spawn_cloned_with(Clerk(0), supervised.clone()))).contains("`supervised`"));
+    assert!(refusal(&|| drop(node.spawn_cloned_with(Clerk::default(), on_thread.clone()))).contains("`dispatcher`"));
+    assert!(refusal(&|| drop(node.spawn_cloned_with(Clerk::default(), supervised.clone()))).contains("`supervised`"));
     assert!(refusal(&|| drop(node.spawn_pool_with(2, Clerk::default, supervised.clone()))).contains("`supervised`"));
     assert!(refusal(&|| drop(node.spawn_pool_with(2, Gated::default, limited.clone()))).contains("`concurrency`"));
     assert!(refusal(&|| drop(limited.clone().concurrency(0))).contains("`concurrency`"));

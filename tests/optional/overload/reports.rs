@@ -11,7 +11,7 @@ use super::{
 #[tokio::test(start_paused = true)]
 async fn an_overloaded_actor_is_named_until_it_has_caught_up_and_its_node_stays_ready() {
     for kind in Kind::ALL {
-        let node = Node::builder().entities::<Hot>(MemoryStore::new()).start().await.unwrap();
+        let node = Node::builder().entities::<Hot>("Hot", MemoryStore::new()).start().await.unwrap();
         let (server, _) = kind.spawn(&node, 1);
         node.register("catalog", &server).unwrap();
         let phases = [(4 * SECOND, 200.0)];

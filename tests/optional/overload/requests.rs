@@ -350,7 +350,7 @@ impl Clerk {
 async fn an_overloaded_entity_refuses_only_the_first_of_the_calls_that_take_effect_once() {
     for is_remote in [false, true] {
         let network = Network::seeded(1);
-        let host = network.node_with(|node| node.entities::<Hot>(MemoryStore::new())).await;
+        let host = network.node_with(|node| node.entities::<Hot>("Hot", MemoryStore::new())).await;
         let front = if is_remote { network.node().await } else { host.clone() };
         let counts = Arc::<Mutex<(u32, u32)>>::default();
         let clerk = front.spawn_cloned(Clerk(front.entity("hot"), counts.clone()));

@@ -151,7 +151,8 @@ async fn the_queue_time_spares_a_call_that_waits_for_its_condition() {
 
 #[tokio::test(start_paused = true)]
 async fn each_attempt_of_an_exactly_once_call_has_its_own_queue_time() {
-    let node = with_queue_time(Node::builder(), 50 * MS).entities::<Hot>(MemoryStore::new()).start().await.unwrap();
+    let node =
+        with_queue_time(Node::builder(), 50 * MS).entities::<Hot>("Hot", MemoryStore::new()).start().await.unwrap();
     let entity = node.entity::<Hot>("hot");
     entity.work(1000).send().unwrap();
     assert_eq!(entity.work(1).exactly_once().await, Ok(()));
@@ -161,7 +162,8 @@ async fn each_attempt_of_an_exactly_once_call_has_its_own_queue_time() {
 #[tokio::test]
 async fn the_queue_time_spares_the_reads_of_live_values() {
     let network = Network::seeded(1);
-    let node = network.node_with(|node| with_queue_time(node, 50 * MS).entities::<Hot>(MemoryStore::new())).await;
+    let node =
+        network.node_with(|node| with_queue_time(node, 50 * MS).entities::<Hot>("Hot", MemoryStore::new())).await;
     let client = network.node().await;
     client.connect(node.address()).await.unwrap();
     let entity = node.entity::<Hot>("hot");

@@ -83,7 +83,7 @@ async fn entities_are_saved_and_the_cluster_is_left_although_one_entity_hangs() 
     limits.hook_time_max = Duration::from_secs(1);
     let store = MemoryStore::new();
     let builder = || Node::builder().trust(|_| true).listen(TCP).limits(limits.clone());
-    let host = builder().entities::<Tally>(store.clone()).join(None::<&str>).start().await.unwrap();
+    let host = builder().entities::<Tally>("Tally", store.clone()).join(None::<&str>).start().await.unwrap();
     let member = builder().join([host.address()]).start().await.unwrap();
     member.cluster().wait_until(|view| view.alive() == 2, LONG).await.unwrap();
     let tally = |node: &Node, number: u64| node.entity::<Tally>(&number.to_string());
@@ -97,7 +97,7 @@ async fn entities_are_saved_and_the_cluster_is_left_although_one_entity_hangs() 
     assert!((2..=5).all(|number| has(number, "stopped")), "{EVENTS:?}");
     assert_eq!(part.shared.log(), ["stopped"]);
     assert_eq!(member.cluster().view().members().len(), 1);
-    let next = Node::builder().entities::<Tally>(store).start().await.unwrap();
+    let next = Node::builder().entities::<Tally>("Tally", store).start().await.unwrap();
     assert_eq!(tally(&next, 2).set(0).await, Ok(2));
 }
 
@@ -109,8 +109,9 @@ async fn messages_to_a_paused_entity_keep_their_order_when_it_moves() {
     let network = actor_testkit::Network::seeded(1);
     let store = MemoryStore::new();
     network.latency(Duration::from_millis(2));
-    let host =
-        |builder: distributed_actor::NodeBuilder| builder.limits(limits.clone()).entities::<Tally>(store.clone());
+    let host = |builder: distributed_actor::NodeBuilder| {
+        builder.limits(limits.clone()).entities::<Tally>("Tally", store.clone())
+    };
     let first = network.node_with(|builder| host(builder).join(None::<&str>)).await;
     let sender = network.node_with(|builder| builder.join([first.address()])).await;
     sender.cluster().wait_until(|view| view.alive() == 2, LONG).await.unwrap();

@@ -57,10 +57,10 @@ version!(v2: owed, paid);
 #[tokio::test(start_paused = true)]
 async fn a_stored_post_with_a_part_of_unknown_structure_is_not_misread() {
     let store = MemoryStore::default();
-    let old = Node::builder().entities::<v1::Shop>(store.clone()).start().await.unwrap();
+    let old = Node::builder().entities::<v1::Shop>("types::Shop", store.clone()).start().await.unwrap();
     old.entity::<v1::Shop>("near").book_later().await.unwrap();
     old.shutdown().await;
-    let new = Node::builder().entities::<v2::Shop>(store).start().await.unwrap();
+    let new = Node::builder().entities::<v2::Shop>("types::Shop", store).start().await.unwrap();
     tokio::time::sleep(Duration::from_secs(600)).await;
     let booked = new.entity::<v2::Shop>("far").book(BTreeMap::new()).await;
     assert_eq!(booked, Ok(Some([(Year(2024), v2::Totals { paid: 90, owed: 10 })].into())));

@@ -27,7 +27,8 @@ pub mod workshop;
 
 use std::time::Duration;
 
-use distributed_actor::{Node, NodeBuilder, entities::Entities};
+use distributed_actor::{Node, NodeBuilder, entities::Entities, system::DistributedActor};
+use serde::{Serialize, de::DeserializeOwned};
 
 /// Longer than any step takes on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -54,4 +55,33 @@ fn open_to_guests<A>(entities: Entities<A>, methods: &[&str]) -> Entities<A> {
     }
     impl<A> WithoutList for Entities<A> {}
     entities.open_to_guests().guest_methods(methods.iter().copied())
+}
+
+/// Hosts a type of entities. The last release takes no name for it.
+trait Hosts {
+    fn host<A>(self, name: &'static str, store: impl Into<Entities<A>>) -> Self
+    where
+        A: DistributedActor<System = Node> + Default + Serialize + DeserializeOwned;
+}
+
+impl Hosts for NodeBuilder {
+    fn host<A>(self, name: &'static str, store: impl Into<Entities<A>>) -> Self
+    where
+        A: DistributedActor<System = Node> + Default + Serialize + DeserializeOwned,
+    {
+        trait TakesParameters<A, const COUNT: usize> {
+            fn run(self, builder: NodeBuilder, name: &'static str, entities: Entities<A>) -> NodeBuilder;
+        }
+        impl<A, F: FnOnce(NodeBuilder, Entities<A>) -> NodeBuilder> TakesParameters<A, 1> for F {
+            fn run(self, builder: NodeBuilder, _: &'static str, entities: Entities<A>) -> NodeBuilder {
+                self(builder, entities)
+            }
+        }
+        impl<A, F: FnOnce(NodeBuilder, &'static str, Entities<A>) -> NodeBuilder> TakesParameters<A, 2> for F {
+            fn run(self, builder: NodeBuilder, name: &'static str, entities: Entities<A>) -> NodeBuilder {
+                self(builder, name, entities)
+            }
+        }
+        TakesParameters::run(Self::entities::<A>, self, name, store.into())
+    }
 }

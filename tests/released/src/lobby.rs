@@ -12,7 +12,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::PATIENCE;
+use crate::{Hosts, PATIENCE};
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct Lobby {}
@@ -57,7 +57,7 @@ pub async fn serve() -> (Node, String) {
     // If the server took a shutdown for a lost connection, it would keep the tickets longer than the visitor waits.
     limits.reconnect_time_max = 2 * PATIENCE;
     let lobbies = crate::open_to_guests(Entities::new(MemoryStore::new()), &["present"]);
-    let node = Node::builder().limits(limits).entities::<Lobby>(lobbies).start().await.unwrap();
+    let node = Node::builder().limits(limits).host::<Lobby>("Lobby", lobbies).start().await.unwrap();
     node.register("usher", &node.spawn(Usher::default())).unwrap();
 
     let site = TcpListener::bind("127.0.0.1:0").await.unwrap();

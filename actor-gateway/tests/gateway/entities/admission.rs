@@ -64,7 +64,7 @@ async fn the_hook_sees_the_request_in_both_protocols_and_chooses_the_status() {
 #[tokio::test]
 async fn a_hook_that_panics_or_hangs_refuses_and_no_row_is_made() {
     let store = ShakyStore::steady();
-    let node = Node::builder().entities::<Board>(store.clone()).start().await.unwrap();
+    let node = Node::builder().entities::<Board>("Board", store.clone()).start().await.unwrap();
     let gateway = super::boards(&node).admit(async |request: &mut Admission| {
         match request.key() {
             "panics" => panic!("expected by the test"),

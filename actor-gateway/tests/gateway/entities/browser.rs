@@ -33,7 +33,8 @@ use crate::{clients::packages, web::Web};
 async fn be_a_member() {
     let (Ok(database), Ok(contacts)) = (std::env::var("CHAT_DATABASE"), std::env::var("CHAT_CONTACTS")) else { return };
     let builder = Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).join(contacts.split_terminator(','));
-    let node = builder.entities::<chat::Room>(PostgresStore::connect(&database).await.unwrap()).start().await.unwrap();
+    let node =
+        builder.entities::<chat::Room>("Room", PostgresStore::connect(&database).await.unwrap()).start().await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let asked = node.clone();
     let state = move || std::future::ready(format!("{} {}", asked.cluster().view().alive(), loaded(&asked)));

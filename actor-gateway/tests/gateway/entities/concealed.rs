@@ -80,7 +80,8 @@ const METHODS: [&str; 8] = ["delegated", "nested", "wrapped", "value", "items", 
 
 /// Returns the node of the actors, and another one that it trusts.
 async fn nodes() -> [Node; 2] {
-    let there = Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).entities::<Front>(MemoryStore::new());
+    let there =
+        Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).entities::<Front>("Front", MemoryStore::new());
     let there = there.start().await.unwrap();
     there.register("front", &there.spawn(Front)).unwrap();
     let here = Node::builder().trust(|_| true).start().await.unwrap();

@@ -11,7 +11,7 @@ use crate::web::Web;
 #[tokio::test]
 async fn a_follower_resumes_from_its_last_event_and_outlasts_an_unload() {
     let rooms = Entities::<chat::Room>::new(MemoryStore::new()).idle(Duration::from_millis(50));
-    let node = Node::builder().entities(rooms).start().await.unwrap();
+    let node = Node::builder().entities("Room", rooms).start().await.unwrap();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let web = Web(listener.local_addr().unwrap());
     tokio::spawn(axum::serve(listener, chat::routes(&node).unwrap()).into_future());

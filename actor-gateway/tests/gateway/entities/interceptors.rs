@@ -44,7 +44,7 @@ fn log() -> (impl Interceptor, mpsc::UnboundedReceiver<String>) {
 }
 
 async fn start(builder: NodeBuilder) -> (Node, Web) {
-    let node = builder.entities::<Board>(MemoryStore::new()).start().await.unwrap();
+    let node = builder.entities::<Board>("Board", MemoryStore::new()).start().await.unwrap();
     let web = Web::of(super::boards(&node).admit(super::anyone)).await;
     (node, web)
 }
@@ -146,7 +146,7 @@ async fn a_live_value_gets_the_values_that_were_attached_to_its_own_subscription
         call.attach(Clearance(call.credential().unwrap_or_default().into()));
         Ok(call.run().await)
     };
-    let node = Node::builder().intercept(attach).entities::<Vault>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().intercept(attach).entities::<Vault>("Vault", MemoryStore::new()).start().await.unwrap();
     let web = Web::of(vaults(&node)).await;
     let mut high = Events::open(web, get("/vaults/a/clearance", "high")).await;
     let mut low = Events::open(web, get("/vaults/a/clearance", "low")).await;
@@ -208,8 +208,8 @@ async fn a_guard_knows_the_name_of_a_function_that_returns_another_actor_each_ti
 
 #[tokio::test]
 async fn a_guard_knows_the_name_of_exposed_entities() {
-    let builder = Node::builder().intercept(guard_admin).entities::<Vault>(MemoryStore::new());
-    let node = builder.entities::<Board>(MemoryStore::new()).start().await.unwrap();
+    let builder = Node::builder().intercept(guard_admin).entities::<Vault>("Vault", MemoryStore::new());
+    let node = builder.entities::<Board>("Board", MemoryStore::new()).start().await.unwrap();
     let gateway = vaults(&node).expose_entities::<Vault>("admin").expose_methods("admin", ["is_locked"]);
     let web = Web::of(gateway.expose_entities::<Board>("boards").expose_methods("boards", ["total"])).await;
     for (path, status) in [("/admin/a/is_locked", 403), ("/vaults/a/is_locked", 403), ("/boards/a/total", 200)] {
@@ -221,7 +221,7 @@ async fn a_guard_knows_the_name_of_exposed_entities() {
 
 #[tokio::test]
 async fn an_exposed_reference_to_an_own_actor_runs_its_guard() {
-    let node = Node::builder().entities::<Vault>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Vault>("Vault", MemoryStore::new()).start().await.unwrap();
     let refuse = async |_: Intercepted| Err(Rejection::unauthorized("closed"));
     for vault in [node.spawn(Vault), node.entity("a")] {
         let gateway = Gateway::new(&node).expose_actor("vault", &ActorRef::with_interceptor(&vault, refuse));
@@ -265,7 +265,7 @@ async fn a_shutdown_lets_a_call_finish_that_waits_in_an_interceptor() {
 
 #[tokio::test]
 async fn a_logout_ends_the_streams_of_a_user_whom_an_interceptor_has_named() {
-    let node = Node::builder().intercept(log_in).entities::<Vault>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().intercept(log_in).entities::<Vault>("Vault", MemoryStore::new()).start().await.unwrap();
     let gateway = vaults(&node).serve("127.0.0.1:0").await.unwrap();
     let web = Web(gateway.address());
     let mut open = Vec::new();

@@ -48,7 +48,7 @@ const PATHS: [&str; 2] = ["/teams/a/last", "/teams/a/follow"];
 #[tokio::test]
 async fn a_logout_ends_a_stream_that_waits_in_the_hook() {
     let login = SlowLogin::new();
-    let node = Node::builder().entities::<Team>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Team>("Team", MemoryStore::new()).start().await.unwrap();
     node.entity::<Team>("a").say("hello".into()).await.unwrap();
     let in_hook = login.clone();
     let gateway = teams(&node).admit(async move |request: &mut Admission| {
@@ -79,7 +79,7 @@ async fn a_logout_ends_a_stream_that_waits_in_an_interceptor() {
             Ok(call.run().await)
         }
     });
-    let node = builder.entities::<Team>(MemoryStore::new()).start().await.unwrap();
+    let node = builder.entities::<Team>("Team", MemoryStore::new()).start().await.unwrap();
     node.entity::<Team>("a").say("hello".into()).await.unwrap();
     let gateway = teams(&node).admit(anyone).serve("127.0.0.1:0").await.unwrap();
     let web = Web(gateway.address());

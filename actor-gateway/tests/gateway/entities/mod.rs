@@ -132,7 +132,7 @@ impl Board {
 }
 
 async fn node() -> Node {
-    Node::builder().entities::<Board>(MemoryStore::new()).start().await.unwrap()
+    Node::builder().entities::<Board>("Board", MemoryStore::new()).start().await.unwrap()
 }
 
 /// Starts the members of a cluster.
@@ -142,7 +142,7 @@ async fn members<const N: usize>() -> [Node; N] {
     for _ in 0..N {
         let builder =
             Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).join(nodes.first().map(Node::address));
-        nodes.push(builder.entities::<Board>(store.clone()).start().await.unwrap());
+        nodes.push(builder.entities::<Board>("Board", store.clone()).start().await.unwrap());
     }
     for node in &nodes {
         node.cluster().wait_until(|view| view.alive() == N, Duration::from_secs(60)).await.unwrap();

@@ -51,7 +51,7 @@ impl Vault {
 const METHODS: [&str; 5] = ["add", "coins", "count", "node", "ip"];
 
 fn host(name: &str, store: &MemoryStore) -> NodeBuilder {
-    Node::builder().name(name).listen("tcp://127.0.0.1:0").trust(|_| true).entities::<Vault>(store.clone())
+    Node::builder().name(name).listen("tcp://127.0.0.1:0").trust(|_| true).entities::<Vault>("Vault", store.clone())
 }
 
 #[tokio::test]

@@ -68,7 +68,11 @@ async fn a_numbered_call_does_not_run_again_after_its_client_has_gone_on() {
 
 #[tokio::test]
 async fn without_users_the_limit_on_keys_applies_to_each_token() {
-    let node = Node::builder().entities(Entities::<Board>::new(MemoryStore::new()).keys_max(1)).start().await.unwrap();
+    let node = Node::builder()
+        .entities("Board", Entities::<Board>::new(MemoryStore::new()).keys_max(1))
+        .start()
+        .await
+        .unwrap();
     let gateway = super::boards(&node);
     let web = Web::of(gateway.admit(async |_: &mut distributed_actor::gateway::Admission| Ok(()))).await;
     let add = async |token, key| ask(web, keyed("/boards/a/add", token, key), r#"{"n": 1}"#).await;

@@ -28,7 +28,7 @@ impl Calendar {
 /// Loses the reply to a call, and moves the calendar. If `is_waiting`, the call's next attempt has begun by then.
 async fn lose_reply(calendar: &mut Calendar, seconds: i64, is_waiting: bool) -> Result<u64, Outcome> {
     let network = Network::seeded(1);
-    let server = network.node_with(|node| node.entities::<Board>(MemoryStore::new())).await;
+    let server = network.node_with(|node| node.entities::<Board>("Board", MemoryStore::new())).await;
     let client = network.node().await;
     client.connect(server.address()).await.unwrap();
     let board = client.entity::<Board>("a");

@@ -98,7 +98,7 @@ async fn run(browser: &mut Browser, page: &Value, body: &str) -> Value {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Chromium and nginx: see .ci/servers"]
 async fn ten_tabs_of_the_chat_change_rooms_and_talk_behind_nginx() {
-    let node = Node::builder().entities::<chat::Room>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<chat::Room>("Room", MemoryStore::new()).start().await.unwrap();
     let server = serve(chat::routes(&node).unwrap()).await;
     let nginx = Nginx::start(server, directives_of_the_manual()).await;
     let mut browser = Browser::start();
@@ -141,7 +141,7 @@ async fn ten_tabs_of_the_chat_change_rooms_and_talk_behind_nginx() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Chromium and nginx: see .ci/servers"]
 async fn the_chat_fits_a_phone_and_survives_a_silent_socket_behind_a_port_mapping() {
-    let node = Node::builder().entities::<chat::Room>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<chat::Room>("Room", MemoryStore::new()).start().await.unwrap();
     let nginx = Nginx::start(serve(chat::routes(&node).unwrap()).await, directives_of_the_manual()).await;
     let [front, control] = proxy(nginx.address).await;
     let mut browser = Browser::start();

@@ -135,7 +135,7 @@ pub(super) async fn nodes(is_cluster: bool) -> Vec<Node> {
     for _ in 0..=usize::from(is_cluster) {
         let builder =
             Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).join(nodes.first().map(Node::address));
-        nodes.push(builder.entities::<Team>(store.clone()).start().await.unwrap());
+        nodes.push(builder.entities::<Team>("Team", store.clone()).start().await.unwrap());
     }
     for node in &nodes {
         node.cluster()

@@ -271,23 +271,39 @@ async fn timers_dispatchers_and_reservations_work() {
     assert_eq!(scene.remote(&early).add(1).await, Ok(3));
 }
 
+#[derive(Clone)]
+struct Napper;
+
+#[distributed_actor(system = System)]
+impl Napper {
+    #[distributed]
+    async fn nap(&self, time: Duration) {
+        sleep(time).await;
+    }
+
+    #[distributed]
+    fn crash(&self) {
+        panic!("on purpose");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn pools_cloned_servers_and_delegated_replies_run_side_by_side() {
     let scene = Scene::new().await;
     let journal = scene.journal.clone();
     let pool = spawn_pool(&scene.near, 2, move || journal.clerk("worker"));
-    let cloned = spawn_cloned(&scene.near, scene.journal.clerk("server"));
+    let cloned = spawn_cloned(&scene.near, Napper);
     let (_front, front) = scene.clerk("front");
     let began = Instant::now();
-    for server in [&pool, &cloned] {
-        let remote = scene.remote(server);
-        assert_eq!(tokio::join!(remote.nap(SECOND), remote.nap(SECOND)), (Ok(1), Ok(1)));
-    }
-    let passed_on = || front.pass_on(cloned.clone(), SECOND);
-    assert_eq!(tokio::join!(passed_on(), passed_on()), (Ok(1), Ok(1)));
+    let remote = scene.remote(&pool);
+    assert_eq!(tokio::join!(remote.nap(SECOND), remote.nap(SECOND)), (Ok(1), Ok(1)));
+    let remote = ActorRef::<Napper>::resolve(&scene.far, cloned.id().clone()).unwrap();
+    assert_eq!(tokio::join!(remote.nap(SECOND), remote.nap(SECOND)), (Ok(()), Ok(())));
+    let passed_on = || front.pass_on(pool.clone(), SECOND);
+    assert_eq!(tokio::join!(passed_on(), passed_on()), (Ok(2), Ok(2)));
     assert_eq!(began.elapsed().as_secs(), 3);
-    assert!(matches!(failure(scene.remote(&cloned).crash().await), SystemError::Panicked { message: None, .. }));
-    assert_eq!(cloned.add(1).await, Ok(1));
+    assert!(matches!(failure(remote.crash().await), SystemError::Panicked { message: None, .. }));
+    assert_eq!(cloned.nap(SECOND).await, Ok(()));
 }
 
 #[tokio::test(start_paused = true)]

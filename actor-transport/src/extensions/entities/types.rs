@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use actor_core::{DistributedActor, SystemError};
 use actor_entity::{EntityId, former_kind_of};
+use actor_wire::assumptions::type_names::split_arguments;
 
 use super::{
     guest_methods::{GuestMethods, GuestSettings},
@@ -22,6 +23,8 @@ pub(crate) struct EntityTypes(pub(crate) Vec<EntityType>);
 
 pub(crate) struct EntityType {
     pub(crate) kind: &'static str,
+    /// The name under which the program expects the states.
+    pub(crate) stated_kind: String,
     pub(crate) former_kind: Option<&'static str>,
     pub(crate) is_reentrant: bool,
     pub(crate) guests: GuestSettings,
@@ -40,10 +43,14 @@ impl EntityTypes {
     /// Creates the hosts.
     ///
     /// # Errors
-    /// If two types have the same name, a type cannot be an entity, or its list for guests is missing or wrong.
+    /// If a type has another name than the stated one, two types have the same name, a type cannot be an entity, or
+    /// its list for guests is missing or wrong.
     pub(crate) fn start(self, inner: &Arc<Inner>) -> Result<(), SystemError> {
         let mut hosts = Vec::<HostedType>::new();
-        for EntityType { kind, former_kind, is_reentrant, guests, host } in self.0 {
+        for EntityType { kind, stated_kind, former_kind, is_reentrant, guests, host } in self.0 {
+            if stated_kind != kind {
+                return Err(refused(kind, &other_name(kind, &stated_kind)));
+            }
             let guest_methods = guests.check().map_err(|why| refused(kind, &why))?;
             if is_reentrant {
                 return Err(refused(
@@ -67,6 +74,23 @@ impl EntityTypes {
         }
         Ok(())
     }
+}
+
+/// Says how a type of this `kind` finds the states that are stored under the `stated` name.
+fn other_name(kind: &str, stated: &str) -> String {
+    let (_, arguments) = split_arguments(kind);
+    let (name, stated_arguments) = split_arguments(stated);
+    let cure = if arguments.is_empty() {
+        format!("write `#[distributed_actor(name = {stated:?})]` on the type's own impl")
+    } else if arguments == stated_arguments {
+        format!("write `#[distributed_actor(name = {name:?})]` on the type's own impl")
+    } else {
+        "give its type arguments their former names, which are part of its own".into()
+    };
+    format!(
+        "the host states the name {stated:?}, but this type is stored as {kind:?}; to keep the states of {stated:?}, {cure}; \
+         if nothing is stored under that name, state {kind:?}"
+    )
 }
 
 /// Returns the id of an entity that a stored reference may name by its former kind.

@@ -16,5 +16,5 @@ pub trait Room {
 #[distributed_actor]
 pub trait Screen {
     /// Adds a line to the page.
-    fn show(&mut self, line: String);
+    fn show(&self, line: String);
 }

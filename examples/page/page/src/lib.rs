@@ -10,7 +10,7 @@ struct Lines;
 
 #[distributed_actor]
 impl Screen for Lines {
-    fn show(&mut self, line: String) {
+    fn show(&self, line: String) {
         let _ = element("lines").append_with_str_2(&line, "\n");
     }
 }

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use distributed_actor::{ActorRef, Context, Node, distributed_actor, system::DistributedActor};
+use distributed_actor::{
+    ActorRef, Context, Node, distributed_actor,
+    system::{ClonedServer, DistributedActor},
+};
 use futures::{FutureExt, future::BoxFuture};
 use tokio::time::sleep;
 
@@ -15,7 +18,7 @@ use super::{
 const LAST: usize = usize::MAX;
 
 /// What a run does with a member of either type.
-pub(super) trait Member: DistributedActor<System = Node> + Default + Clone {
+pub(super) trait Member: ClonedServer<System = Node> + Default {
     fn new(state: State) -> Self;
     fn begin_work(me: &ActorRef<Self>);
     fn panic(me: &ActorRef<Self>) -> impl Future<Output = ()>;
@@ -104,12 +107,12 @@ macro_rules! member {
             }
 
             #[distributed]
-            fn family(&mut self) -> Option<usize> {
+            fn family(&self) -> Option<usize> {
                 self.0.port.as_ref()?.family
             }
 
             #[distributed]
-            async fn step(&mut self, #[ctx] ctx: &Context<Self>) {
+            async fn step(&self, #[ctx] ctx: &Context<Self>) {
                 sleep(ctx.get::<Arc<Books>>().plan.time(1)).await;
                 if !ctx.is_stopping() {
                     let _ = ctx.actor_ref().step().send();
@@ -117,12 +120,12 @@ macro_rules! member {
             }
 
             #[distributed]
-            async fn work(&mut self, #[ctx] ctx: &Context<Self>) {
+            async fn work(&self, #[ctx] ctx: &Context<Self>) {
                 sleep(ctx.get::<Arc<Books>>().plan.time(3)).await;
             }
 
             #[distributed]
-            async fn serve(&mut self, #[ctx] ctx: &Context<Self>) {
+            async fn serve(&self, #[ctx] ctx: &Context<Self>) {
                 let books = ctx.get::<Arc<Books>>();
                 books.pages().is_looping = true;
                 while !ctx.is_stopping() {
@@ -131,7 +134,7 @@ macro_rules! member {
             }
 
             #[distributed]
-            fn crash(&mut self) {
+            fn crash(&self) {
                 std::panic::resume_unwind(Box::new(()));
             }
 

@@ -118,7 +118,7 @@ pub(super) struct Library {
 #[distributed_actor]
 impl Library {
     #[distributed]
-    pub(super) async fn write(&mut self, rows: usize) {
+    pub(super) async fn write(&self, rows: usize) {
         sleep(self.time).await;
         match &self.next {
             Some(next) => drop(next.write(rows).send()),

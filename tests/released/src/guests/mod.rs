@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use tokio::{net::TcpListener, sync::Barrier};
 
 use crate::{
-    PATIENCE,
+    Hosts, PATIENCE,
     wire::{Named, Peer},
 };
 
@@ -28,7 +28,6 @@ struct User(String);
 /// A cloned server.
 #[derive(Clone)]
 pub struct Lobby {
-    knocks: u32,
     pair: Arc<Barrier>,
     callback: Arc<Mutex<Option<ActorRef<dyn Named>>>>,
     /// No guest is given this actor.
@@ -37,15 +36,9 @@ pub struct Lobby {
 
 #[distributed_actor]
 impl Lobby {
-    #[distributed]
-    fn knock(&mut self) -> u32 {
-        self.knocks += 1;
-        self.knocks
-    }
-
     /// Returns when a second call runs beside this one.
     #[distributed]
-    async fn meet(&mut self) {
+    async fn meet(&self) {
         self.pair.wait().await;
     }
 
@@ -134,9 +127,9 @@ pub async fn serve() -> (Node, String) {
     let store = MemoryStore::new();
     let seats = crate::open_to_guests(Entities::new(store.clone()), &["book", "keep", "call_back"]);
     let builder = with_secret().listen("tcp://127.0.0.1:0").guests();
-    let node = builder.entities::<Seat>(seats).entities::<Safe>(store).start().await.unwrap();
+    let node = builder.host::<Seat>("Seat", seats).host::<Safe>("Safe", store).start().await.unwrap();
     let hidden = node.spawn(Peer::create("hidden".into()));
-    let lobby = Lobby { knocks: 0, pair: Arc::new(Barrier::new(2)), callback: Arc::default(), hidden };
+    let lobby = Lobby { pair: Arc::new(Barrier::new(2)), callback: Arc::default(), hidden };
     node.register("lobby", &node.spawn_cloned(lobby)).unwrap();
 
     let lines = TcpListener::bind("127.0.0.1:0").await.unwrap();

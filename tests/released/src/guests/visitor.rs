@@ -89,9 +89,7 @@ impl Guest {
         assert_eq!(tokio::join!(self.lobby.meet(), self.lobby.meet()), (Ok(()), Ok(())));
         let CallError::System(failure) = self.lobby.panic().await.unwrap_err();
         assert!(matches!(failure, SystemError::Panicked { .. }), "{failure:?}");
-        for _ in 0..2 {
-            assert_eq!(self.lobby.knock().await, Ok(1));
-        }
+        assert_eq!(tokio::join!(self.lobby.meet(), self.lobby.meet()), (Ok(()), Ok(())));
     }
 
     async fn reaches_only_what_it_was_given(&self, is_server_old: bool) {

@@ -182,7 +182,7 @@ impl Postbox {
 
 #[tokio::test(start_paused = true)]
 async fn a_post_and_its_reply_method_take_borrowed_arguments() {
-    let node = Node::builder().entities::<Postbox>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Postbox>("Postbox", MemoryStore::new()).start().await.unwrap();
     let first = node.entity::<Postbox>("first");
     let mut texts = first.texts().live().await.unwrap();
     first.put("hello", Some("second")).await.unwrap();

@@ -137,7 +137,7 @@ async fn a_pool_whose_workers_cannot_start_fails_the_start_of_its_tree() {
 #[tokio::test(start_paused = true)]
 async fn a_killed_entity_loses_only_the_change_of_its_running_method() {
     let network = Network::seeded(1);
-    let host = network.node_with(|node| node.entities::<Resizer>(MemoryStore::new())).await;
+    let host = network.node_with(|node| node.entities::<Resizer>("Resizer", MemoryStore::new())).await;
     let client = network.node_with(|node| node).await;
     client.connect(host.address()).await.unwrap();
     for (key, node) in [("near", &host), ("far", &client)] {

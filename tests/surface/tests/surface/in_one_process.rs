@@ -92,7 +92,7 @@ async fn a_local_method_that_panics_is_supervised_and_counted() {
 
 #[tokio::test(start_paused = true)]
 async fn an_entity_refuses_a_local_method_even_while_it_runs_on_this_node() {
-    let node = Node::builder().entities::<Recorder>(MemoryStore::new()).start().await.unwrap();
+    let node = Node::builder().entities::<Recorder>("Recorder", MemoryStore::new()).start().await.unwrap();
     let recorder: ActorRef<Recorder> = node.entity("studio");
     assert_eq!((recorder.frames().await, recorder.is_local()), (Ok(0), true));
     for (error, cause) in [
@@ -202,7 +202,9 @@ impl Recorder {
 
 #[tokio::test(start_paused = true)]
 async fn a_post_reaches_its_own_instance_of_a_protocol() {
-    let builder = Node::builder().entities::<Recorder>(MemoryStore::new()).entities::<Chart>(MemoryStore::new());
+    let builder = Node::builder()
+        .entities::<Recorder>("Recorder", MemoryStore::new())
+        .entities::<Chart>("Chart", MemoryStore::new());
     let node = builder.start().await.unwrap();
     let chart: ActorRef<Chart> = node.entity("day");
     node.entity::<Recorder>("studio").report(&chart).await.unwrap();

@@ -1,7 +1,7 @@
 //! A pool that grows with its calls, each of which runs on a clone of one server.
 //!
-//! The front is an ordinary actor whose state is the original. It runs only the hooks for starting and stopping itself. For
-//! each other job it makes a clone, and starts a task with both (`serving.rs`, `cell/cloned_call.rs`). So a panic costs nothing
+//! The front is an ordinary actor whose state is the original. It runs the hooks for starting and stopping itself, and
+//! the closures that take the state. For each other job it makes a clone, and starts a task with both (`serving.rs`, `cell/cloned_call.rs`). So a panic costs nothing
 //! but its own call.
 //!
 //! For most calls from other nodes, the front needs no task (`parked.rs`).
@@ -9,30 +9,35 @@
 mod parked;
 mod serving;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering::Relaxed},
+use std::{
+    any::type_name,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
 use self::{parked::Parking, serving::ClonerActivity};
 use crate::{
-    ActorRef, ActorSystem, Context, DistributedActor, Local, MethodInfo, WeakLocal,
+    ActorRef, ActorSystem, ClonedServer, Context, DistributedActor, Local, MethodInfo, WeakLocal,
     cell::{
         ActorCell, ActorType, AnyActor, CellCore, CellState, Job, PendingMethod, StateOwner, access::TypedActor,
-        clones::Clones,
+        clones::Clones, implementation::has_exclusive_method,
     },
     lifecycle::{
         hooks,
         options::{CellOptions, SpawnOptions},
         spawn::announce_and_start,
     },
+    system::cloned_server::refuse_as_cloned_server,
 };
 
 /// Spawns a server on `system` that runs each call on a clone of its own.
 ///
 /// This is for actor systems of your own. The usual way is `Node::spawn_cloned`, which describes it.
 #[must_use = "a server ends when the last reference to it is dropped"]
-pub fn spawn_cloned<A: DistributedActor + Clone>(system: &A::System, server: A) -> ActorRef<A> {
+#[track_caller]
+pub fn spawn_cloned<A: ClonedServer>(system: &A::System, server: A) -> ActorRef<A> {
     spawn_front(system, server, CellOptions::plain())
 }
 
@@ -44,11 +49,7 @@ pub fn spawn_cloned<A: DistributedActor + Clone>(system: &A::System, server: A) 
 /// If the options have a `dispatcher`, or `supervised`.
 #[must_use = "a server ends when the last reference to it is dropped"]
 #[track_caller]
-pub fn spawn_cloned_with<A: DistributedActor + Clone>(
-    system: &A::System,
-    server: A,
-    options: SpawnOptions<A>,
-) -> ActorRef<A> {
+pub fn spawn_cloned_with<A: ClonedServer>(system: &A::System, server: A, options: SpawnOptions<A>) -> ActorRef<A> {
     options.assert_unsupervised();
     assert!(
         options.dispatcher.is_none(),
@@ -57,11 +58,11 @@ pub fn spawn_cloned_with<A: DistributedActor + Clone>(
     spawn_front(system, server, options.into())
 }
 
-fn spawn_front<A: DistributedActor + Clone>(
-    system: &A::System,
-    server: A,
-    options: CellOptions<A::System>,
-) -> ActorRef<A> {
+#[track_caller]
+fn spawn_front<A: ClonedServer>(system: &A::System, server: A, options: CellOptions<A::System>) -> ActorRef<A> {
+    if has_exclusive_method::<A>() {
+        refuse_as_cloned_server(type_name::<A>());
+    }
     let core = CellCore::new(system.assign_id::<A>(), system.unguarded());
     let mut parts = Some((server, core.clone()));
     let owner = Arc::new(Cloner {

@@ -10,12 +10,14 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
+use actor_wire::drop_safely;
+
 use super::Cloner;
 use crate::{
     ActorSystem, MethodInfo, ResultHandler,
     call::{
         enqueue::{Stop, panicked},
-        frame::as_method,
+        frame::{MethodKind, PanicText, as_method},
         parts::Purpose,
     },
     catch_panic,
@@ -227,12 +229,12 @@ impl<S: ActorSystem> ClonerActivity<S> {
             // left, they have to pause: calls that overlap would keep it from becoming idle, and so from ending.
             pause_if_unreferenced(front);
         }
+        if method.is_none() && job.head.kind == MethodKind::Sync {
+            return self.run_on_original(job, original);
+        }
         let clone = match as_method(|| catch_panic(|| (self.clone)(&mut *original.actor))) {
             Ok(clone) => clone,
-            Err(text) => {
-                let text = if front.system.settings().send_panic_text { text } else { None };
-                return front.refuse(job.into(), panicked(method.map_or("when_local", MethodInfo::name), text));
-            }
+            Err(text) => return self.fail_after_panic(job, text),
         };
         let has_condition = front.actor_type.has_conditions && front.has_condition(method);
         let kind = CallKind { purpose, has_condition, needs_place: job.needs_place() };
@@ -244,6 +246,23 @@ impl<S: ActorSystem> ClonerActivity<S> {
                 *behind = self.next_number;
             }
         }
+    }
+
+    /// Runs the closure of a timer or of `when_local`. It gets `&mut`, so the later clones have to see its changes.
+    fn run_on_original(&self, mut job: Box<Job<S>>, original: &mut CellState<S>) {
+        let answer = job.head.call.as_ref().and_then(|call| call.answer.as_ref());
+        if answer.is_some_and(|answer| !answer.begin()) {
+            return drop_safely(job);
+        }
+        if let Err(text) = as_method(|| catch_panic(|| job.work.run(&mut *original.actor))) {
+            self.fail_after_panic(job, text);
+        }
+    }
+
+    fn fail_after_panic(&self, job: Box<Job<S>>, text: PanicText) {
+        let name = job.head.method.map_or("when_local", MethodInfo::name);
+        let text = if self.front.system.settings().send_panic_text { text } else { None };
+        self.front.refuse(job.into(), panicked(name, text));
     }
 }
 

@@ -6,8 +6,9 @@ use std::{
     sync::Mutex,
 };
 
-use actor_core::DistributedActor;
 use actor_wire::assumptions::type_names;
+
+use crate::DistributedActor;
 
 /// Returns the name under which entities of type `A` are stored.
 ///

@@ -1,0 +1,70 @@
+//! What other versions of a program depend on: the methods of an actor or a protocol, and the state of an entity.
+
+use std::{any::TypeId, marker::PhantomData};
+
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::{
+    Codec, ConstructorEntry, Context, DistributedActor, MethodInfo, MethodList, MethodTypes, Postcard, ProtocolContext,
+    Schema, cell::implementation::remote_entries_of, kind_of,
+};
+
+/// The interface of an actor or a protocol.
+#[derive(Debug)]
+pub struct Interface {
+    /// The methods and constructors that other nodes can call.
+    pub methods: Vec<(&'static MethodInfo, MethodTypes)>,
+    /// Set if the actor can be an entity.
+    pub stored: Option<StoredType>,
+}
+
+/// How an entity is stored.
+#[derive(Debug, Clone, Copy)]
+pub struct StoredType {
+    /// Returns the name under which it is stored.
+    pub kind: fn() -> &'static str,
+    /// Returns the structure of its state.
+    pub state: fn(with_defaults: bool) -> Schema,
+}
+
+/// Implemented by the context of `A`, which tells an actor from a protocol.
+pub trait InterfaceOf<A: ?Sized> {
+    /// Returns the interface of `A`.
+    fn interface() -> Interface;
+}
+
+impl<A: DistributedActor> InterfaceOf<A> for Context<A> {
+    fn interface() -> Interface {
+        let methods = remote_entries_of::<A>().map(|entry| (entry.called(), entry.types));
+        let constructors = ConstructorEntry::<A::System>::all().filter(|entry| entry.actor() == TypeId::of::<A>());
+        let constructors = constructors.map(|entry| (entry.info(), entry.types()));
+        Interface { methods: methods.chain(constructors).collect(), stored: A::__STORED }
+    }
+}
+
+impl<P: ?Sized + MethodList> InterfaceOf<P> for ProtocolContext {
+    fn interface() -> Interface {
+        let remote = P::FORWARDS.iter().filter(|method| !method.info().is_local());
+        Interface { methods: remote.map(|method| (method.called(), method.types())).collect(), stored: None }
+    }
+}
+
+/// Tells whether the actor `A` has serde's traits, with [`NotStored`] in scope.
+///
+/// The inherent constant exists only if it has them, and takes precedence over the trait's.
+#[derive(Debug)]
+pub struct MaybeStored<A>(PhantomData<A>);
+
+impl<A: DistributedActor + Serialize + DeserializeOwned> MaybeStored<A> {
+    /// The actor can be an entity.
+    pub const STORED: Option<StoredType> =
+        Some(StoredType { kind: kind_of::<A>, state: <Postcard as Codec<A>>::schema });
+}
+
+/// See [`MaybeStored`].
+pub trait NotStored {
+    /// The actor cannot be an entity.
+    const STORED: Option<StoredType> = None;
+}
+
+impl<A> NotStored for MaybeStored<A> {}
