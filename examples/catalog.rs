@@ -161,3 +161,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         _ => Err("usage: catalog [server | client <address>..]".into()),
     }
 }
+
+#[test]
+fn old_clients_and_servers_keep_working() {
+    actor_testkit::assert_compatible::<dyn Catalog>("api/catalog.txt");
+}

@@ -1,6 +1,7 @@
 //! Tools for testing distributed actors, actor systems and transports.
 //!
 //! - To test an actor in memory, with its calls encoded as between machines: [`remote`].
+//! - To test that old and new versions of a program can call each other: [`assert_compatible`].
 //! - To test faults without sockets: a [`Network`] of nodes in one process, in virtual time, repeatable from a seed.
 //! - To test an actor system: the [`contract`] suite, which every system must pass.
 //! - To test a transport: the [`conformance!`] suite, which every transport must pass, and [`Faulty`], which breaks the
@@ -15,6 +16,7 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod captured_log;
+mod compatibility;
 pub mod conformance;
 pub mod contract;
 mod failure_text;
@@ -43,6 +45,7 @@ pub use actor_transport::protocol;
 pub use self::shaky_store::{ShakyStore, StoreLine};
 pub use self::{
     captured_log::CapturedLog,
+    compatibility::assert_compatible,
     conformance::TransportUnderTest,
     contract::SystemUnderTest,
     faulty::{Fault, Faults, Faulty, Way},
@@ -66,6 +69,7 @@ pub use self::{
 #[doc(hidden)]
 pub mod __private {
     pub use crate::{
+        compatibility::{Update, check_compatible},
         heap::{COUNTING_ALLOCATOR, CountingAllocator},
         patience::Patience,
     };

@@ -4,6 +4,7 @@
 
 #[path = "../../../tests/support/block_on.rs"]
 mod block_on;
+mod compatibility;
 mod conformance_memory;
 mod contract_loopback;
 mod hub_system;

@@ -1,0 +1,68 @@
+//! Finds what keeps two versions of a program from working together, and says how to cure it.
+
+use actor_wire::{Cure, InterfaceText, Mismatch, StoredState};
+
+/// Returns a description of each change that breaks a rolling upgrade from `old` to `new`.
+pub(super) fn breaks(old: &InterfaceText, new: &InterfaceText) -> Vec<String> {
+    let mut breaks = Vec::new();
+    if let Some(state) = &old.state {
+        breaks.extend(of_state(state, new.state.as_ref()));
+    }
+    for (id, before) in &old.methods {
+        let Some(after) = new.methods.get(id) else {
+            breaks.push(format!(
+                "old clients cannot call `{id}` on new servers, which have no such method; keep it until no client calls \
+                 it; if it has a new name, keep its id with `#[distributed(name = {id:?})]`, or the path of its actor or \
+                 protocol with `#[distributed_actor(name = ..)]`"
+            ));
+            continue;
+        };
+        if let Err(mismatch) = InterfaceText::check_old_caller(before, after) {
+            breaks.push(format!("old clients cannot call `{id}` on new servers: {}", with_cure(&mismatch)));
+        }
+        if let Err(mismatch) = InterfaceText::check_new_caller(before, after) {
+            breaks.push(format!("new clients cannot call `{id}` on old servers: {}", with_cure(&mismatch)));
+        }
+    }
+    breaks
+}
+
+fn of_state(old: &StoredState, new: Option<&StoredState>) -> Option<String> {
+    let kind = &old.kind;
+    let Some(new) = new else {
+        return Some(format!(
+            "the states of the entity `{kind}` cannot be loaded, because the type lacks serde's traits"
+        ));
+    };
+    if new.kind != *kind {
+        return Some(format!(
+            "the states of the entity `{kind}` are not found, because the type is now stored as `{}`; keep its name with \
+             `#[distributed_actor(name = {:?})]`",
+            new.kind,
+            kind.split('<').next().unwrap_or_default()
+        ));
+    }
+    let mismatch = new.check_reads(old).err()?;
+    let cure = match mismatch.cure() {
+        Cure::Default => "give the field `#[serde(default)]`",
+        Cure::KeepField | Cure::KeepVariant => "keep it, or raise the entity's version, and add a migration",
+        _ => "keep the type, or raise the entity's version, and add a migration",
+    };
+    Some(format!("the stored states of the entity `{kind}` do not load as they were: {mismatch}; {cure}"))
+}
+
+fn with_cure(mismatch: &Mismatch) -> String {
+    let cure = match mismatch.cure() {
+        Cure::KeepField => return mismatch.to_string(),
+        Cure::Default => {
+            "give a new field `#[serde(default)]`; remove a field only after a release in which it has that"
+        }
+        Cure::OptionalParameter => {
+            "make a new parameter an `Option`; remove one only after a release in which it is that"
+        }
+        Cure::KeepVariant => "keep the variant, or its former name with `#[serde(rename)]`",
+        Cure::KeepOrder => "keep the parameters in their order, and add new ones at the end",
+        Cure::KeepType => "keep the type, and add a new field or a new method for the other one",
+    };
+    format!("{mismatch}; {cure}")
+}

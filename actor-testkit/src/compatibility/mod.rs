@@ -1,0 +1,176 @@
+//! Compares an actor or a protocol with the version that a file in the user's repository records.
+
+mod breaks;
+
+use std::{fs, io, path::Path};
+
+use actor_core::{
+    __macro::{Interface, InterfaceOf},
+    Callable, DecodeContext,
+};
+use actor_transport::Node;
+use actor_wire::{InterfaceText, StoredState, input::trim};
+
+use self::breaks::breaks;
+
+/// The variable that lets the test write its file.
+const VARIABLE: &str = "UPDATE_EXPECT";
+const HEADER: &str = "// Written by `actor_testkit::assert_compatible`, which compares the program with this file.\n\n";
+/// A message shows this many of the lines that differ.
+const LINES_SHOWN_MAX: usize = 20;
+
+/// Checks that an actor or a protocol is as a file records it, and says whether a change breaks a rolling upgrade.
+///
+/// The file has the ids of the methods, and the structures of their arguments, results, errors and stream items. Commit it.
+/// For an actor, it also has the constructors, and the protocols that it implements without generic parameters. For an
+/// entity, it has the state, and the name under which that is stored.
+///
+/// A relative `path` begins in the folder of the package, in which Cargo runs tests. The variable `UPDATE_EXPECT` lets the
+/// test write the file:
+///
+/// | value | writes the file |
+/// |---|---|
+/// | `1` | if it is new, or if old and new programs can call each other, and the new one can read stored states |
+/// | `force` | in any case |
+///
+/// A new method or variant counts as compatible. The file marks the parts without a known structure, which are not
+/// checked. The test knows no migrations, so a new version of an entity's state needs `force`.
+///
+/// # Panics
+/// If the file differs from the program, and may not be written. If the change is not compatible, the message names the
+/// method, the field and the cure.
+///
+/// # Examples
+/// ```no_run
+/// # use distributed_actor::distributed_actor;
+/// #[distributed_actor]
+/// trait Catalog {
+///     fn price(&self, item: String) -> Option<u64>;
+/// }
+///
+/// # /*
+/// #[test]
+/// # */
+/// fn old_clients_and_servers_keep_working() {
+///     actor_testkit::assert_compatible::<dyn Catalog>("api/catalog.txt");
+/// }
+/// # fn main() {}
+/// ```
+#[track_caller]
+pub fn assert_compatible<A>(path: impl AsRef<Path>)
+where
+    A: ?Sized + Callable<System = Node, Context: InterfaceOf<A>>,
+{
+    let update = match std::env::var(VARIABLE).unwrap_or_default().trim() {
+        "" | "0" => Update::Never,
+        "force" => Update::Always,
+        _ => Update::IfCompatible,
+    };
+    if let Err(message) = check_compatible::<A>(path.as_ref(), update) {
+        panic!("{message}");
+    }
+}
+
+/// Whether the file may be written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the names say when")]
+pub enum Update {
+    Never,
+    IfCompatible,
+    Always,
+}
+
+/// Does what [`assert_compatible`] does, without the variable.
+///
+/// # Errors
+/// The message with which that panics.
+pub fn check_compatible<A>(path: &Path, update: Update) -> Result<(), String>
+where
+    A: ?Sized + Callable<System = Node, Context: InterfaceOf<A>>,
+{
+    compare_with_file(&describe(A::Context::interface()), path, update)
+}
+
+/// Returns the text of an interface.
+#[allow(clippy::expect_used, reason = "a node without a listener needs nothing that can fail")]
+fn describe(interface: Interface) -> String {
+    // A type may contain references, which only a node can decode. The test's own thread may be in a runtime already.
+    let describe = move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime starts");
+        let node = runtime.block_on(Node::builder().start()).expect("a node starts");
+        let methods = interface.methods.iter().map(|(info, types)| (info.name().into(), node.schema(*types))).collect();
+        let state = interface.stored.map(|stored| {
+            let with_defaults = true;
+            let schema = DecodeContext::new(node.clone()).scope(|| (stored.state)(with_defaults));
+            StoredState { kind: (stored.kind)().into(), schema }
+        });
+        runtime.block_on(node.shutdown());
+        InterfaceText { methods, state }.print()
+    };
+    std::thread::spawn(describe).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+fn compare_with_file(current: &str, path: &Path, update: Update) -> Result<(), String> {
+    let current = format!("{HEADER}{current}");
+    let shown = path.display();
+    let recorded = match fs::read_to_string(path) {
+        Ok(recorded) => recorded,
+        Err(error) if error.kind() == io::ErrorKind::NotFound && update == Update::Never => {
+            return Err(format!("`{shown}` does not exist; run the test with {VARIABLE}=1 to write it, and commit it"));
+        }
+        Err(error) if error.kind() == io::ErrorKind::NotFound || update == Update::Always => {
+            return write(path, &current);
+        }
+        Err(error) => return Err(format!("`{shown}` cannot be read: {error}")),
+    };
+    // An editor or git may have changed the line breaks.
+    let recorded = trim(&recorded);
+    if recorded.lines().map(str::trim_end).eq(trim(&current).lines()) {
+        return Ok(());
+    }
+    if update == Update::Always {
+        return write(path, &current);
+    }
+    let force = format!("run the test with {VARIABLE}=force");
+    let old = InterfaceText::parse(recorded)
+        .map_err(|why| format!("`{shown}` cannot be read: {why}; restore the file, or {force} to write it anew"))?;
+    let breaks = breaks(&old, &InterfaceText::parse(&current)?);
+    if !breaks.is_empty() {
+        let breaks = breaks.join("\n- ");
+        return Err(format!(
+            "the program is not compatible with its version in `{shown}`:\n- {breaks}\n\
+             If no program or state of that version is left, {force} to write the file again."
+        ));
+    }
+    if update == Update::IfCompatible {
+        return write(path, &current);
+    }
+    Err(format!(
+        "the program differs from `{shown}`, but old and new programs can call each other:\n{}\
+         Run the test with {VARIABLE}=1 to write the file again, and commit it.",
+        difference(recorded, &current)
+    ))
+}
+
+fn write(path: &Path, text: &str) -> Result<(), String> {
+    let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, text));
+    written.map_err(|error| format!("`{}` cannot be written: {error}", path.display()))
+}
+
+/// Returns the first lines that only one of the texts has. The diff of the written file shows them in their places.
+fn difference(old: &str, new: &str) -> String {
+    let only_in = |text: &str, other: &str, sign: char| {
+        let mut unused: Vec<_> = other.lines().map(str::trim_end).collect();
+        let mut lines = Vec::new();
+        for line in text.lines().map(str::trim_end).filter(|line| !line.is_empty()) {
+            match unused.iter().position(|other| *other == line) {
+                Some(position) => drop(unused.remove(position)),
+                None => lines.push(format!("{sign} {line}\n")),
+            }
+        }
+        lines.truncate(LINES_SHOWN_MAX);
+        lines.concat()
+    };
+    let lines = only_in(old, new, '-') + &only_in(new, old, '+');
+    if lines.is_empty() { "only the order of its lines has changed\n".into() } else { lines }
+}

@@ -1,0 +1,56 @@
+//! The verdict on a drawn change of a type is what two real nodes do.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use actor_testkit::{Network, seeds};
+use serde_json::Value;
+
+use super::{
+    verdict,
+    versions::{ALL, Version},
+};
+
+/// Returns `true` if each value of the old version gets through, and the new version can send such values, too.
+async fn nodes_work_together(seed: u64, old: &Version, new: &Version) -> bool {
+    let [old_node, new_node] = Network::seeded(seed).nodes().await;
+    (old.serve)(&old_node);
+    (new.serve)(&new_node);
+    let Value::Array(values) = (old.samples)() else { panic!("{} has no list of samples", old.name) };
+    // A new program decides when it sends what is new, so it sends what the old one could. In JSON, these two differ.
+    let of_new: Vec<_> = values.iter().map(|value| with_paid_as_in(new, value.clone())).collect();
+    (old.call)(&old_node, &new_node, &values).await && (new.call)(&new_node, &old_node, &of_new).await
+}
+
+/// Writes the content of the variant `Paid` as this version reads it from JSON: alone, or in a tuple.
+fn with_paid_as_in(version: &Version, mut value: Value) -> Value {
+    let samples = (version.samples)();
+    let own = samples.as_array().unwrap().iter().find_map(|sample| sample.get("Paid"));
+    if let (Some(content), Some(own)) = (value.get_mut("Paid"), own) {
+        *content = own.clone();
+    }
+    // Only one version refuses unknown fields in JSON. Nodes pass over them all the same.
+    if version.name == "with_default"
+        && let Some(fields) = value.as_object_mut()
+    {
+        fields.retain(|name, _| ["id", "name", "tags"].contains(&name.as_str()));
+    }
+    value
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_verdict_agrees_with_two_nodes() {
+    let mut compatible = 0;
+    let mut incompatible = 0;
+    for seed in seeds(3000) {
+        let mut hasher = DefaultHasher::new();
+        seed.hash(&mut hasher);
+        let drawn = hasher.finish() as usize;
+        let old = &ALL[drawn % ALL.len()];
+        let new = &ALL[drawn / ALL.len() % ALL.len()];
+        let verdict = verdict(old.check, new.check);
+        let works = nodes_work_together(seed, old, new).await;
+        assert_eq!(verdict.is_ok(), works, "seed {seed}, from {} to {}: {verdict:?}", old.name, new.name);
+        *if works { &mut compatible } else { &mut incompatible } += 1;
+    }
+    assert!(compatible > 20 && incompatible > 20, "{compatible} and {incompatible}");
+}
