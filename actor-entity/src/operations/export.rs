@@ -23,6 +23,10 @@ use crate::{
 };
 
 const IN_MILLISECONDS: &str = "a time has to be in milliseconds since 1970";
+/// The numbers that are times from 2001 on in these units. As milliseconds, they are before 2001, or after the year 30,000.
+const SECONDS: Range<u64> = 10_u64.pow(9)..10_u64.pow(12);
+const MICROSECONDS: Range<u64> = 10_u64.pow(15)..10_u64.pow(16);
+const NANOSECONDS: Range<u64> = 10_u64.pow(18)..9 * 10_u64.pow(18);
 
 /// What an import consists of.
 pub(super) struct Import {
@@ -135,19 +139,17 @@ pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box
     Ok(Import { state: Some(state), tables, edits, expires_at, posts })
 }
 
-/// Reads the time of an expiry. One in the first years after 1970 is a mistake, which would delete the state at once.
+/// Reads the time of an expiry. One before 2001 is a mistake, which would delete the state at once.
 fn expiry_of(json: &Json) -> Result<u64, String> {
-    const EARLIEST: u64 = 100_000_000_000;
     let at = time_of(json)?;
-    if at < EARLIEST { Err(format!("{IN_MILLISECONDS}, but {at} looks like seconds")) } else { Ok(at) }
+    if at < SECONDS.end { Err(format!("{IN_MILLISECONDS}, but {at} looks like seconds")) } else { Ok(at) }
 }
 
-/// Reads a time, and refuses one that lies in this century if it is taken for another unit.
+/// Reads a time, and refuses one that makes more sense in another unit.
 fn time_of(json: &Json) -> Result<u64, String> {
-    const CENTURY_IN_SECONDS: Range<u64> = 1_000_000_000..4_000_000_000;
     let at = json.as_u64().filter(|at| *at <= i64::MAX as u64).ok_or(IN_MILLISECONDS)?;
-    for (unit, per_second) in [("seconds", 1), ("microseconds", 1_000_000), ("nanoseconds", 1_000_000_000)] {
-        if CENTURY_IN_SECONDS.contains(&(at / per_second)) {
+    for (unit, times) in [("seconds", SECONDS), ("microseconds", MICROSECONDS), ("nanoseconds", NANOSECONDS)] {
+        if times.contains(&at) {
             return Err(format!("{IN_MILLISECONDS}, but {at} looks like {unit}"));
         }
     }

@@ -14,6 +14,7 @@ use super::{
     fault::Fault,
     format::{Dialect, Head, NIL, UNUSED, Value, at_level, check_level, with_stack_for},
 };
+use crate::collections::entry::Marker;
 
 /// The name by which types ask for an extension of MessagePack.
 const EXTENSION: &str = "_ExtStruct";
@@ -122,6 +123,9 @@ impl<'de> Reader<'de> {
     fn compound<V: Visitor<'de>>(&mut self, visitor: V, owner: Owner) -> Result<V::Value, Fault> {
         let mut after = self.rest;
         let value = if let Head::Binary(bytes) = Head::take(&mut after)? {
+            if Marker::parse(bytes).is_some() {
+                return Err(Fault::new("a `Table` or a `Log` is stored here, which no other type can read"));
+            }
             self.rest = after;
             visitor.visit_seq(SeqDeserializer::new(bytes.iter().copied()))
         } else {

@@ -302,7 +302,7 @@ macro_rules! shelf {
 
         impl $name {
             async fn run_in(store: impl Into<Entities<Self>>) -> String {
-                let node = Node::builder().entities::<Self>(stringify!($name), store).start().await.unwrap();
+                let node = Node::builder().entities::<Self>("Shelf", store).start().await.unwrap();
                 let text = node.entity::<Self>("1").run().await.unwrap();
                 node.shutdown().await;
                 text
@@ -353,4 +353,24 @@ async fn versions_of_a_program_keep_what_they_do_not_know_and_entries_migrate() 
     );
     assert_eq!(Migrated::run_in(Entities::new(store.clone()).version(2)).await, r#"{"pages":{"1":12}}"#);
     assert_eq!(store.steal("Shelf", "1").await.1.len(), 1);
+}
+
+shelf!(WithLog { amounts: Log<u32> }, |shelf| _ = shelf.amounts.push(500));
+shelf!(WithList { amounts: Vec<u32> }, |_| ());
+
+#[tokio::test]
+async fn a_list_does_not_read_a_log_and_the_test_for_compatibility_says_so() {
+    use actor_testkit::__private::{Update, check_compatible};
+
+    let store = distributed_actor::MemoryStore::new();
+    WithLog::run_in(store.clone()).await;
+    let node = Node::builder().entities::<WithList>("Shelf", store).start().await.unwrap();
+    let error = node.entity::<WithList>("1").run().await.unwrap_err().to_string();
+    assert!(error.contains("a `Table` or a `Log` is stored here"), "{error}");
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("shelf.txt");
+    check_compatible::<WithList>(&file, Update::IfCompatible).unwrap();
+    check_compatible::<WithLog>(&file, Update::IfCompatible).unwrap();
+    assert!(check_compatible::<WithList>(&file, Update::IfCompatible).unwrap_err().contains("WithList.amounts"));
 }

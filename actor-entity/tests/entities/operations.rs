@@ -331,6 +331,7 @@ async fn an_import_with_a_time_in_another_unit_is_refused() {
     for (field, time, unit) in [
         ("expires_at", serde_json::json!(1_900_000_000), "seconds"),
         ("expires_at", serde_json::json!(3600), "seconds"),
+        ("expires_at", serde_json::json!(253_402_300_799_u64), "seconds"),
         ("expires_at", serde_json::json!(1_900_000_000_000_000_u64), "microseconds"),
         ("reminders", serde_json::json!({"rent": 1_900_000_000}), "seconds"),
         ("reminders", serde_json::json!({"rent": 1_900_000_000_000_000_000_u64}), "nanoseconds"),

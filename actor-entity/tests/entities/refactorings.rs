@@ -44,7 +44,7 @@ async fn plain() -> Tripwire {
 
 /// Runs each list of steps as a method of the older program.
 async fn older(store: impl Into<Entities<OlderChat>>, methods: &[&[Step]]) -> Result<(), String> {
-    let node = Node::builder().entities::<OlderChat>("OlderChat", store).start().await.unwrap();
+    let node = Node::builder().entities::<OlderChat>("Chat", store).start().await.unwrap();
     let mut result = Ok(());
     for steps in methods {
         result = result.and(node.entity::<OlderChat>("a").change(steps.to_vec()).await.map(drop));
