@@ -229,7 +229,7 @@ impl Node {
     /// - **Order.** Calls may begin and end in any order. Await a call before you make one that depends on it.
     /// - **Hooks.** The methods under `#[on_start]` and `#[on_stop]` run once, on the original, and may take `&mut self`. A panic
     ///   in a hook ends the server. The closures of `when_local`, `ctx.after` and `ctx.every` also get the original, and no call
-    ///   begins while they run. Later calls see their changes.
+    ///   begins while they run. Later calls see their changes, unless they panic.
     /// - **The [`Context`](actor_core::Context)** is that of the whole server. So `ctx.stop()` stops the server, and a task of
     ///   `ctx.spawn_task` outlives its call. A method may call its own server.
     /// - **Limits.** Up to 65,536 calls run at once, of which up to 128 have not reached their first await. Further ones wait in

@@ -26,6 +26,18 @@ impl Prices {
     fn read(&self) -> (u32, u32) {
         (self.refreshes, self.discount)
     }
+
+    #[distributed(when = has_discount)]
+    fn buy(&self) {}
+
+    fn has_discount(&self) -> bool {
+        self.discount > 0
+    }
+
+    #[distributed]
+    async fn browse(&self) {
+        sleep(8 * SECOND).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -36,8 +48,20 @@ async fn later_calls_see_what_a_timer_or_when_local_has_changed() {
     for _ in 0..2 {
         prices.when_local(|prices| prices.discount += 1).await.unwrap();
     }
-    assert_eq!(prices.when_local(|_| -> () { panic!("on purpose") }).await, None);
+    let half_done = prices.when_local(|prices| {
+        prices.discount = 0;
+        assert!(prices.discount > 0, "on purpose");
+    });
+    assert_eq!(half_done.await, None);
     assert_eq!(prices.read().await, Ok((3, 12)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_closure_that_makes_a_condition_true_lets_its_calls_run_at_once() {
+    let node = Node::builder().start().await.unwrap();
+    let prices = node.spawn_cloned(Prices::default());
+    prices.browse().send().unwrap();
+    assert_eq!(tokio::time::timeout(SECOND + SECOND / 2, prices.buy()).await, Ok(Ok(())));
 }
 
 #[distributed_actor]

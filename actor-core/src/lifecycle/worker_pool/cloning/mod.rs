@@ -67,6 +67,7 @@ fn spawn_front<A: ClonedServer>(system: &A::System, server: A, options: CellOpti
     let mut parts = Some((server, core.clone()));
     let owner = Arc::new(Cloner {
         clone: clone_state::<A>,
+        swap: swap_values::<A>,
         is_unstarted: AtomicBool::new(A::HAS_ON_START),
         calls: Arc::new(Clones::new(options.concurrency)),
         parking: Arc::new(Parking::new()),
@@ -91,9 +92,15 @@ fn clone_state<A: DistributedActor + Clone>(original: &mut dyn AnyActor<A::Syste
     TypedActor::state(A::clone(server), context.for_call(None))
 }
 
+/// Exchanges the values of the original and of a clone, which keep their contexts.
+fn swap_values<A: DistributedActor>(one: &mut dyn AnyActor<A::System>, other: &mut dyn AnyActor<A::System>) {
+    std::mem::swap(TypedActor::<A>::open(one).0, TypedActor::<A>::open(other).0);
+}
+
 /// The owner of the front.
 struct Cloner<S: ActorSystem> {
     clone: fn(&mut dyn AnyActor<S>) -> Box<CellState<S>>,
+    swap: fn(&mut dyn AnyActor<S>, &mut dyn AnyActor<S>),
     /// `true` while the first job is the hook for starting.
     is_unstarted: AtomicBool,
     calls: Arc<Clones>,

@@ -35,6 +35,7 @@ pub(super) struct ClonerActivity<S: ActorSystem> {
     /// `None` once the state was returned.
     original: Option<Box<CellState<S>>>,
     clone: fn(&mut dyn AnyActor<S>) -> Box<CellState<S>>,
+    swap: fn(&mut dyn AnyActor<S>, &mut dyn AnyActor<S>),
     calls: Arc<Clones>,
     next_number: u64,
     /// Marks that have left the queue, so that later jobs need not wait for them. A mark is a job that only marks a
@@ -106,6 +107,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
             front,
             original: Some(original),
             clone: owner.clone,
+            swap: owner.swap,
             calls: owner.calls.clone(),
             next_number: 0,
             marks: VecDeque::new(),
@@ -169,6 +171,8 @@ impl<S: ActorSystem> ClonerActivity<S> {
                 if job.needs_place() {
                     room.places -= 1;
                 }
+                // A closure may make a condition true.
+                may_be_ready |= is_closure(&job);
                 self.hand_out(job, original);
             }
         }
@@ -229,13 +233,13 @@ impl<S: ActorSystem> ClonerActivity<S> {
             // left, they have to pause: calls that overlap would keep it from becoming idle, and so from ending.
             pause_if_unreferenced(front);
         }
-        if method.is_none() && job.head.kind == MethodKind::Sync {
-            return self.run_on_original(job, original);
-        }
         let clone = match as_method(|| catch_panic(|| (self.clone)(&mut *original.actor))) {
             Ok(clone) => clone,
             Err(text) => return self.fail_after_panic(job, text),
         };
+        if is_closure(&job) {
+            return self.run_on_original(job, original, clone);
+        }
         let has_condition = front.actor_type.has_conditions && front.has_condition(method);
         let kind = CallKind { purpose, has_condition, needs_place: job.needs_place() };
         ClonedCall::start(self.front.clone(), &self.calls, self.next_number, kind, job, clone);
@@ -248,15 +252,22 @@ impl<S: ActorSystem> ClonerActivity<S> {
         }
     }
 
-    /// Runs the closure of a timer or of `when_local`. It gets `&mut`, so the later clones have to see its changes.
-    fn run_on_original(&self, mut job: Box<Job<S>>, original: &mut CellState<S>) {
+    /// Runs the closure of a timer or of `when_local`. It gets `&mut`, so the later clones have to see its changes. If it
+    /// panics, the `backup` takes the place of what it has left.
+    fn run_on_original(&self, mut job: Box<Job<S>>, original: &mut CellState<S>, mut backup: Box<CellState<S>>) {
         let answer = job.head.call.as_ref().and_then(|call| call.answer.as_ref());
-        if answer.is_some_and(|answer| !answer.begin()) {
-            return drop_safely(job);
-        }
-        if let Err(text) = as_method(|| catch_panic(|| job.work.run(&mut *original.actor))) {
-            self.fail_after_panic(job, text);
-        }
+        let is_wanted = answer.is_none_or(|answer| answer.begin());
+        as_method(|| {
+            let ran = if is_wanted { catch_panic(|| job.work.run(&mut *original.actor)) } else { Ok(()) };
+            match ran {
+                Ok(()) => drop_safely(job),
+                Err(text) => {
+                    (self.swap)(&mut *original.actor, &mut *backup.actor);
+                    self.fail_after_panic(job, text);
+                }
+            }
+            drop(CellState::end(Some(backup)));
+        });
     }
 
     fn fail_after_panic(&self, job: Box<Job<S>>, text: PanicText) {
@@ -264,6 +275,11 @@ impl<S: ActorSystem> ClonerActivity<S> {
         let text = if self.front.system.settings().send_panic_text { text } else { None };
         self.front.refuse(job.into(), panicked(name, text));
     }
+}
+
+/// Returns `true` for the job of a closure that takes the state.
+fn is_closure<S: ActorSystem>(job: &Job<S>) -> bool {
+    job.head.method.is_none() && job.head.kind == MethodKind::Sync
 }
 
 /// The steps of an activity that has no task: see `parked.rs`.
