@@ -1,6 +1,7 @@
 //! The query of a `GET`, which holds the method's arguments.
 
 use actor_core::{MethodSchema, Schema, Shape};
+use actor_wire::input::misspelling;
 use percent_encoding::percent_decode_str;
 use serde::de::IgnoredAny;
 use serde_json::json;
@@ -24,7 +25,10 @@ pub(crate) fn value(query: Option<&str>, name: &str) -> Option<String> {
 
 /// Returns the JSON object that a query stands for. A text is written as it is, and any other value as JSON.
 pub(crate) fn to_json(query: Option<&str>, method: &MethodSchema) -> Result<String, &'static str> {
-    let fields = pairs(query).map(|pair| {
+    // A query also carries what is not meant for the method, such as a token.
+    let is_meant = |name: &str| method.parameters().any(|(known, _)| misspelling(name, known).is_some());
+    let meant = pairs(query).filter(|pair| pair.as_ref().ok().is_none_or(|(name, _)| is_meant(name)));
+    let fields = meant.map(|pair| {
         let (name, value) = pair?;
         let is_text = method.parameters().any(|(known, schema)| known == name && is_text(schema, &value));
         let is_json = !is_text && serde_json::from_str::<IgnoredAny>(&value).is_ok();

@@ -10,8 +10,8 @@ use actor_wire::{catch_panic, input::misspelling};
 use super::layout::{Layout, Position, case_of};
 use crate::http::hidden::{Case, Form};
 
-/// The number of times that one argument is decoded on trial, to find the aliases in types that hide their structure.
-const TRIALS_MAX: usize = 16;
+/// In an object that has only unknown fields, this many are tried for being an alias.
+const TRIED_MAX: usize = 16;
 
 /// An unknown field that must not be ignored.
 pub(super) struct Suspect<'a> {
@@ -37,7 +37,10 @@ impl<'a> Suspect<'a> {
     pub(super) fn describe(&self, path: &str, member: &str, absent: &[&str]) -> String {
         let name = self.name;
         match self.meant {
-            Some(meant) => format!("`{path}{name:.64}`: the {member} is spelled `{meant}`"),
+            Some(meant) if misspelling(name, meant) == Some(0) => {
+                format!("`{path}{name:.64}`: the {member} is spelled `{meant}`")
+            }
+            Some(meant) => format!("`{path}{name:.64}`: there is no such {member}; did you mean `{meant}`?"),
             None => format!("`{path}{name:.64}`: there is no such {member}; expected one of `{}`", absent.join("`, `")),
         }
     }
@@ -55,7 +58,7 @@ pub(super) fn check(layout: &Layout, argument: &[u8], context: &dyn Fn() -> Deco
         path: vec![Step::Key(name)],
         known: Vec::new(),
         aliases: HashSet::new(),
-        trials: 0,
+        is_valid: None,
     };
     check.value(layout.start())
 }
@@ -71,7 +74,8 @@ struct Check<'a> {
     known: Vec<&'a str>,
     /// The names that the forms lack, although the type reads them.
     aliases: HashSet<(Position, &'a str)>,
-    trials: usize,
+    /// Whether the type accepts the argument, once that was tried.
+    is_valid: Option<bool>,
 }
 
 enum Step<'a> {
@@ -82,7 +86,7 @@ enum Step<'a> {
 /// The fields that an object may have.
 #[derive(Clone, Copy)]
 enum Fields<'a> {
-    Struct(u32, &'a [Member]),
+    Struct { node: u32, name: &'a str, fields: &'a [Member] },
     Hidden(&'a Case),
 }
 
@@ -102,7 +106,9 @@ impl<'a> Check<'a> {
             return self.list(shape, form);
         }
         match (position, shape, case_of(form, inside)) {
-            (Position::At(node), Shape::Struct(_, fields), _) => self.object(position, Fields::Struct(node, fields)),
+            (Position::At(node), Shape::Struct(name, fields), _) => {
+                self.object(position, Fields::Struct { node, name, fields })
+            }
             (_, _, Some(case)) => self.object(position, Fields::Hidden(case)),
             _ => self.entries(shape, form),
         }
@@ -158,10 +164,11 @@ impl<'a> Check<'a> {
             let before = self.input.len();
             let Some(Piece::Text(name)) = Piece::take(&mut self.input) else { break };
             let value = fields.position_of(name);
+            let is_tag = value.is_none() && fields.is_tag(name, self.input);
             self.entry(name, value)?;
             if value.is_some() || self.aliases.contains(&(position, name)) {
                 self.known.push(name);
-            } else if !fields.is_tag(name) {
+            } else if !is_tag {
                 unknown.push((name, before, self.input.len()));
             }
         }
@@ -185,33 +192,38 @@ impl<'a> Check<'a> {
         loop {
             let names: Vec<_> = unknown.iter().map(|(name, ..)| *name).collect();
             let Some(suspect) = Suspect::find(&names, &absent, self.known.len() > outer) else { return Ok(()) };
-            // The forms lack aliases, and fields that a type reads and never writes.
-            let mut tried = unknown.iter().filter(|(name, ..)| suspect.meant.is_none() || *name == suspect.name);
-            let alias = match fields {
-                Fields::Struct(..) => None,
-                Fields::Hidden(_) => tried.find(|(_, before, after)| self.may_be_read(*before, *after)),
-            };
-            let Some(&(alias, ..)) = alias else { return Err(suspect.describe(&self.path(), "field", &absent)) };
-            if self.trials > TRIALS_MAX {
+            // An argument that the type refuses gets the type's own error, when it is decoded.
+            if !self.is_valid() {
                 return Ok(());
             }
+            // The forms lack aliases, and fields that a type reads and never writes.
+            let tried = unknown.iter().filter(|(name, ..)| suspect.meant.is_none() || *name == suspect.name);
+            let alias = match fields {
+                Fields::Struct { .. } => None,
+                Fields::Hidden(_) => tried.take(TRIED_MAX).find(|(_, before, after)| self.is_read(*before, *after)),
+            };
+            let Some(&(alias, ..)) = alias else { return Err(suspect.describe(&self.path(), "field", &absent)) };
             self.aliases.insert((position, alias));
             self.known.push(alias);
             unknown.retain(|(name, ..)| *name != alias);
         }
     }
 
-    /// Returns `false` if the type passes over the entry between these positions. serde refuses a field that occurs twice
-    /// only if it knows the field. An argument that is refused for another reason fails when it is decoded.
-    fn may_be_read(&mut self, before: usize, after: usize) -> bool {
-        self.trials += 1;
-        let Some((schema, _)) = &self.layout.root else { return true };
-        if self.trials > TRIALS_MAX {
-            return true;
-        }
+    fn is_valid(&mut self) -> bool {
+        let is_valid = self.is_valid.unwrap_or_else(|| self.accepts(self.argument.to_vec()));
+        *self.is_valid.insert(is_valid)
+    }
+
+    /// Returns `true` if the type reads the entry between these positions. serde refuses a field that occurs twice only if
+    /// it knows the field.
+    fn is_read(&self, before: usize, after: usize) -> bool {
         let length = self.argument.len();
-        let twice = [&self.argument[..length - after], &self.argument[length - before..]].concat();
-        !matches!(catch_panic(|| schema.echo(twice.into(), &(self.context)())), Ok(Ok(_)))
+        !self.accepts([&self.argument[..length - after], &self.argument[length - before..]].concat())
+    }
+
+    fn accepts(&self, argument: Vec<u8>) -> bool {
+        let Some((schema, _)) = &self.layout.root else { return false };
+        catch_panic(|| schema.accepts(argument.into(), &(self.context)())) == Ok(true)
     }
 
     /// Takes the value of an entry.
@@ -254,8 +266,8 @@ impl<'a> Fields<'a> {
     /// Returns the position of a field's value, or `None` if the type does not know the field.
     fn position_of(self, name: &str) -> Option<Position> {
         match self {
-            Self::Struct(_, fields) => member(fields, name).map(|field| Position::At(field.node())),
-            Self::Hidden(_) if self.is_tag(name) => None,
+            Self::Struct { fields, .. } => member(fields, name).map(|field| Position::At(field.node())),
+            Self::Hidden(case) if has_tag(case, name) => None,
             Self::Hidden(case) => {
                 let field = case.fields.iter().find(|field| field.name == name);
                 field.map(|field| field.form).or(case.rest).map(Position::Hidden)
@@ -263,18 +275,23 @@ impl<'a> Fields<'a> {
         }
     }
 
-    fn is_tag(self, name: &str) -> bool {
-        matches!(self, Self::Hidden(case) if case.tags.iter().any(|(tag, _)| tag == name))
+    /// Returns `true` if an entry only says what its object is. `value` begins with the entry's value.
+    fn is_tag(self, key: &str, mut value: &[u8]) -> bool {
+        match self {
+            // A struct with `#[serde(tag)]` writes its name, and does not read it.
+            Self::Struct { name, .. } => Piece::take(&mut value) == Some(Piece::Text(name)),
+            Self::Hidden(case) => has_tag(case, key),
+        }
     }
 
     /// Returns the names of the fields that are not among the `given` ones.
     fn absent(self, layout: &'a Layout, given: &[&str]) -> Vec<&'a str> {
         match (self, &layout.root) {
-            (Self::Struct(node, fields), Some((schema, _))) => {
+            (Self::Struct { node, fields, .. }, Some((schema, _))) => {
                 let absent = fields.iter().filter(|field| !field.names().any(|name| given.contains(&name)));
                 absent.map(|field| schema.own_name(node, field)).collect()
             }
-            (Self::Struct(..), None) => Vec::new(),
+            (Self::Struct { .. }, None) => Vec::new(),
             (Self::Hidden(case), _) => {
                 case.fields.iter().map(|field| field.name.as_str()).filter(|name| !given.contains(name)).collect()
             }
@@ -284,4 +301,8 @@ impl<'a> Fields<'a> {
 
 fn member<'a>(members: &'a [Member], name: &str) -> Option<&'a Member> {
     members.iter().find(|member| member.names().any(|known| known == name))
+}
+
+fn has_tag(case: &Case, name: &str) -> bool {
+    case.tags.iter().any(|(tag, _)| tag == name)
 }

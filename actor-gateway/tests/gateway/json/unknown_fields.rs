@@ -44,6 +44,12 @@ struct Open {
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(tag = "kind")]
+struct Labelled {
+    limit: Option<u32>,
+}
+
+#[derive(Serialize, Deserialize)]
 enum Part {
     Pair(u8, Filter),
     Named(BTreeMap<String, Vec<Filter>>),
@@ -51,6 +57,7 @@ enum Part {
     Tagged(Command),
     Flat(Flat),
     Open(Open),
+    Labelled(Labelled),
     Any(serde_json::Value),
 }
 
@@ -80,12 +87,15 @@ async fn a_field_that_was_meant_for_an_absent_one_is_refused_at_every_depth() {
     let (web, _node) = web().await;
     for (body, message) in [
         (r#"{"filter": {"owner": "anna", "dryRun": true}}"#, "`filter.dryRun`: the field is spelled `dry_run`"),
-        (r#"{"filter": {"onwer": "anna", "dry_run": true}}"#, "`filter.onwer`: the field is spelled `owner`"),
+        (
+            r#"{"filter": {"onwer": "anna", "dry_run": true}}"#,
+            "`filter.onwer`: there is no such field; did you mean `owner`?",
+        ),
         (
             r#"{"filter": {"user": "anna"}}"#,
             "`filter.user`: there is no such field; expected one of `owner`, `dry_run`",
         ),
-        (r#"{"filter": {}, "limt": 1}"#, "`limt`: the parameter is spelled `limit`"),
+        (r#"{"filter": {}, "limt": 1}"#, "`limt`: there is no such parameter; did you mean `limit`?"),
         (r#"{"owner": "anna"}"#, "`owner`: there is no such parameter"),
         (r#"{"part": {"Pair": [1, {"Owner": "anna"}]}}"#, "`part.Pair.1.Owner`"),
         (r#"{"part": {"Named": {"a": [{}, {"dry-run": true}]}}}"#, "`part.Named.a.1.dry-run`"),
@@ -114,6 +124,7 @@ async fn other_new_fields_and_aliases_are_accepted() {
         r#"{"part": {"Tagged": {"type": "Delete", "filter": {"colour": 1, "isDry": true}}}}"#,
         r#"{"part": {"Flat": {"id": 1, "colour": 2}}}"#,
         r#"{"part": {"Open": {"limt": 1}}}"#,
+        r#"{"part": {"Labelled": {"kind": "Labelled"}}}"#,
         r#"{"part": {"Any": {"dryRun": true}}}"#,
     ] {
         let (status, text) = web.post("/files/delete", body).await;

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::{notes::Note, trace::panic_hook::quiet};
 use crate::{
     assumptions::type_names,
-    codec::{CodecError, DecodeContext, erased::UserType, postcard::echo, source::NOWHERE, via::VIA},
+    codec::{
+        CodecError, DecodeContext, erased::UserType, named, postcard::echo, source::NOWHERE, trial::Trial, via::VIA,
+    },
 };
 
 /// The largest number of nodes that a peer's schema may have. Comparing and reading take time for each.
@@ -238,6 +240,17 @@ impl Schema {
     #[doc(hidden)]
     pub fn echo(&self, value: Bytes, context: &DecodeContext) -> Result<Bytes, CodecError> {
         echo(self.ty.ok_or_else(|| CodecError::new("the type is not known"))?, value, context)
+    }
+
+    /// Returns `true` if the type reads this value. The copy is dropped.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn accepts(&self, mut value: Bytes, context: &DecodeContext) -> bool {
+        let mut is_read = false;
+        if let Some(ty) = self.ty {
+            (ty.with_slot)(&mut |slot| is_read = Trial::run(|| named::deserialize(slot, &mut value, context)).is_ok());
+        }
+        is_read
     }
 
     /// Runs `work`, whose panics do not reach the program's panic hook. For the made-up values of [`echo`](Self::echo).
