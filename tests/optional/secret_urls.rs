@@ -67,7 +67,7 @@ async fn a_url_that_cannot_be_used_is_reported_without_its_secrets() {
         "quoting://anna:sesame@host/path",
         "unknown://host:1/?token=sesame",
         "tcp://anna:sesame@host?token=sesame",
-        "ws://host?token=sesame",
+        "ws://host:port?token=sesame",
         "WS://host:1/?token=sesame",
         "host:1/?token=sesame",
         "nats://anna:sesame@host:1",

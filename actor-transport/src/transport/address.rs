@@ -22,8 +22,10 @@ pub struct Address {
     scheme_length: usize,
 }
 
-/// Maximum length of an address in bytes. Peers send addresses to each other.
+/// Maximum length of an address in bytes, as peers send it to each other: without its login and its query.
 const LENGTH_MAX: usize = 256;
+/// Maximum length with those, which may hold a token.
+const WHOLE_LENGTH_MAX: usize = 8192;
 const CLOSURE_SCHEME: &str = "closure";
 /// The built-in schemes whose addresses are a host and a port.
 const WITH_PORT: [&str; 3] = ["tcp", "tls", "quic"];
@@ -47,10 +49,14 @@ impl Address {
         if rest.is_empty() {
             return Err("nothing follows `://`");
         }
-        if text.len() > LENGTH_MAX {
+        if text.len() > WHOLE_LENGTH_MAX {
+            return Err("it is longer than 8192 bytes");
+        }
+        let address = Self { text: text.into(), scheme_length: scheme.len() };
+        if text.len() > LENGTH_MAX && address.without_secrets().text.len() > LENGTH_MAX {
             return Err("it is longer than 256 bytes");
         }
-        Ok(Self { text: text.into(), scheme_length: scheme.len() })
+        Ok(address)
     }
 
     /// Checks that an address of a built-in scheme has a host and a port.
@@ -59,7 +65,7 @@ impl Address {
         if WITH_PORT.contains(&scheme) {
             if self.host_and_port().is_err() || self.rest().contains('@') {
                 return Err(format!(
-                    "expected `{scheme}://host:port`, with a port from 0 to 65535 and nothing behind it"
+                    "expected `{scheme}://host:port`, with a port from 0 to 65535 and nothing behind the port"
                 ));
             }
         } else if self.default_port().is_none() {
@@ -71,7 +77,11 @@ impl Address {
         }
         // Finds a reference such as `$(POD_IP)` that was not replaced, or was replaced with nothing.
         let host = self.host();
+        let is_dotted_quad =
+            host.split('.').count() == 4 && host.chars().all(|sign| sign == '.' || sign.is_ascii_digit());
         let is_name = !host.is_empty()
+            && !is_dotted_quad
+            && !self.split_server().0.starts_with('[')
             && !host.starts_with('.')
             && !host.contains("..")
             && host.chars().all(|letter| letter.is_ascii_alphanumeric() || "-._".contains(letter));
@@ -562,10 +572,12 @@ mod tests {
             ("nats://a:1/b\nnats://a:1/c", "line break"),
             ("tcp://a", "`tcp://host:port`"),
             ("tls://a:65536", "`tls://host:port`"),
-            ("quic://a:1/path", "nothing behind it"),
+            ("quic://a:1/path", "behind the port"),
             ("tcp://anna@a:1", "`tcp://host:port`"),
             ("tcp://a:1,tcp://b:2", "`tcp://host:port`"),
             ("tcp://$(POD_IP):1", "neither a host name"),
+            ("tcp://10.0.0.256:1", "neither a host name"),
+            ("tcp://[host]:1", "neither a host name"),
             ("ws://a:b/", "`ws://host:port/path`"),
             ("ws://a:1/b c", "without spaces"),
             ("wss:///actors", "`wss://host:port/path`"),
@@ -573,6 +585,12 @@ mod tests {
             let error = text.parse::<Address>().unwrap_err().to_string();
             assert!(error.contains(fault), "{text:?}: {error}");
         }
+    }
+
+    #[test]
+    fn a_query_may_hold_a_long_token() {
+        let address: Address = format!("wss://host/actors?token={}", "a".repeat(2000)).parse().unwrap();
+        assert_eq!(address.without_secrets().as_str(), "wss://host/actors");
     }
 
     #[test]

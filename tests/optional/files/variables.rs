@@ -74,6 +74,9 @@ fn stray_quotes_and_byte_order_marks_are_refused() {
         assert!(refusal(name, value).starts_with(&format!("{name}: a value has quotes")), "{name}");
     }
     assert!(refusal("SHOP_CLUSTER_NAME", "\u{feff}shop").contains("byte order mark"));
+    for name in ["export SHOP_SECRET_FILE", "\"SHOP_SECRET_FILE", "\u{feff}shop_secret_file"] {
+        assert!(refusal(name, "secret").ends_with("did you mean SHOP_SECRET_FILE?"), "{name}");
+    }
     for mark in ["\u{feff}", "ï»¿"] {
         let error = refusal(&format!("{mark}SHOP_SECRET_FILE"), "secret");
         assert!(error.starts_with("SHOP_SECRET_FILE: its name begins with a byte order mark"), "{error}");

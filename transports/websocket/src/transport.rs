@@ -123,11 +123,12 @@ impl Transport for WebSocketTransport {
     }
 
     async fn connect_to(&self, address: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
+        let url = request_url(address)?;
         let stream = TcpStream::connect(target.socket()).await?;
         stream.set_nodelay(true)?;
         let remote = stream.peer_addr()?.ip().to_string();
         let (stream, proven) = self.security.connect(&address.authority_with_port()?, target, stream).await?;
-        let upgraded = client_async_with_config(request_url(address)?, stream, Some(config())).await;
+        let upgraded = client_async_with_config(url, stream, Some(config())).await;
         let (stream, _) = upgraded.map_err(|error| self.security.upgrade_error(error))?;
         let carries = Carries { tls_proxy: self.tls_proxy(), ..CARRIES };
         Ok(carries.established(remote, split(stream), proven))

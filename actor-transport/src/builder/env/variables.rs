@@ -3,7 +3,7 @@
 use std::{ffi::OsString, fmt::Display, path::Path};
 
 use actor_core::SystemError;
-use actor_wire::input::{is_key_material, misspelling, stray_characters, unquote};
+use actor_wire::input::{is_key_material, misspelling, stray_characters, trim, unquote};
 
 /// The quotes of shells, and those that word processors make of them.
 const QUOTES: [char; 7] = ['"', '\'', '“', '”', '„', '‘', '’'];
@@ -136,7 +136,11 @@ impl Variables {
     /// Fails if a value has kept quotes or a byte order mark from its file.
     pub(super) fn refuse_stray_characters(&self, variable: Variable, value: &str) -> Result<(), EnvError> {
         let has_quotes = value.starts_with(QUOTES) || value.ends_with(QUOTES);
-        let stray = if has_quotes { Some("has quotes") } else { stray_characters(value) };
+        let stray = match stray_characters(value) {
+            _ if has_quotes => Some("has quotes"),
+            None if trim(value) != value => Some("ends with a byte order mark"),
+            stray => stray,
+        };
         let Some(stray) = stray else { return Ok(()) };
         let mut why = format!("a value {stray}; write it plainly");
         if matches!(variable, Variable::Name | Variable::ClusterName | Variable::Labels) {
@@ -192,6 +196,8 @@ impl Variables {
     /// Returns the variable of which an unknown name is a misspelling. The application has variables of its own with the
     /// same prefix, so only close matches count.
     fn meant_by(&self, name: &str, value: &str) -> Option<Variable> {
+        // An env file may be a shell script, whose words and quotes its reader takes for a part of the name.
+        let name = trim(name).trim_start_matches("export ").trim_start_matches(QUOTES);
         let name = name.trim().to_ascii_uppercase().replace('-', "_");
         let name = name.strip_prefix(&self.prefix.to_ascii_uppercase().replace('-', "_"))?.trim_start_matches('_');
         // Kubernetes sets such variables for each service, for example `SHOP_TLS_PORT` for the service `shop-tls`.

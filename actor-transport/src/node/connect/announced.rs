@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use actor_core::SystemError;
 
-use crate::{Address, Proof};
+use crate::{Address, Proof, protocol::ADDRESS_LENGTH_MAX};
 
 /// The addresses that the user has given to [`advertise`](crate::NodeBuilder::advertise).
 pub(crate) struct Advertised(Vec<Address>);
@@ -12,6 +12,10 @@ pub(crate) struct Advertised(Vec<Address>);
 impl Advertised {
     /// Checks that each address could lead to one of the listeners.
     pub(crate) fn new(advertised: Vec<Address>, listeners: &[Address]) -> Result<Self, SystemError> {
+        if let Some(long) = advertised.iter().chain(listeners).find(|at| at.as_str().len() > ADDRESS_LENGTH_MAX) {
+            let why = format!("it is longer than the {ADDRESS_LENGTH_MAX} bytes that a node can tell its peers").into();
+            return Err(SystemError::BadAddress { address: long.shown().into(), why });
+        }
         for address in &advertised {
             let wrong = |why: &str| SystemError::BadAddress { address: address.shown().into(), why: why.into() };
             let Some(listener) = listeners.iter().find(|listener| leads_to(address, listener, listeners)) else {
