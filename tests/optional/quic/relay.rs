@@ -91,6 +91,13 @@ async fn pass(front: UdpSocket, server: SocketAddr, state: Arc<Mutex<State>>) {
         let due = delayed.front().map(|(due, _)| *due);
         tokio::select! {
             biased;
+            // First, so that what the server has sent before a packet of the client is handled before that.
+            received = back.recv_from(&mut down) => {
+                let Ok((length, _)) = received else { continue };
+                if !state.lock().unwrap().is_cut {
+                    let _ = front.send_to(&down[..length], client).await;
+                }
+            }
             received = front.recv_from(&mut up) => {
                 // Windows reports a closed port here.
                 let Ok((length, from)) = received else { continue };
@@ -101,12 +108,6 @@ async fn pass(front: UdpSocket, server: SocketAddr, state: Arc<Mutex<State>>) {
                 if !state.is_cut && state.overflowing.is_multiple_of(2) {
                     state.in_flight += length;
                     delayed.push_back((Instant::now() + state.delay, state.latest.clone()));
-                }
-            }
-            received = back.recv_from(&mut down) => {
-                let Ok((length, _)) = received else { continue };
-                if !state.lock().unwrap().is_cut {
-                    let _ = front.send_to(&down[..length], client).await;
                 }
             }
             () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {
