@@ -16,6 +16,8 @@ pub struct Interface {
     pub methods: Vec<(&'static MethodInfo, MethodTypes)>,
     /// Set if the actor can be an entity.
     pub stored: Option<StoredType>,
+    /// `true` for a generic actor whose impl does not show whether it can be an entity.
+    pub may_hide_state: bool,
 }
 
 /// How an entity is stored.
@@ -38,14 +40,16 @@ impl<A: DistributedActor> InterfaceOf<A> for Context<A> {
         let methods = remote_entries_of::<A>().map(|entry| (entry.called(), entry.types));
         let constructors = ConstructorEntry::<A::System>::all().filter(|entry| entry.actor() == TypeId::of::<A>());
         let constructors = constructors.map(|entry| (entry.info(), entry.types()));
-        Interface { methods: methods.chain(constructors).collect(), stored: A::__STORED }
+        let may_hide_state = A::__IS_GENERIC && A::__STORED.is_none();
+        Interface { methods: methods.chain(constructors).collect(), stored: A::__STORED, may_hide_state }
     }
 }
 
 impl<P: ?Sized + MethodList> InterfaceOf<P> for ProtocolContext {
     fn interface() -> Interface {
         let remote = P::FORWARDS.iter().filter(|method| !method.info().is_local());
-        Interface { methods: remote.map(|method| (method.called(), method.types())).collect(), stored: None }
+        let methods = remote.map(|method| (method.called(), method.types())).collect();
+        Interface { methods, stored: None, may_hide_state: false }
     }
 }
 

@@ -30,7 +30,7 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     let hooks = hooks::items(common);
     let handler_impls = hooks::handler_impls(common);
     let actor_constants = actor_constants(common);
-    let stored = stored(support, &quote!(__STORED), &quote!(Self));
+    let stored = stored(support, &quote!(__STORED), &common.ty);
     let reply_methods = on_reply::table(common);
     quote! {
         #later
@@ -66,6 +66,10 @@ fn is_exclusive(common: &Common<'_>) -> TokenStream {
 
 /// Generates the constant with this `name` that says how `actor` is stored, if it can be an entity.
 pub(crate) fn stored(support: &TokenStream, name: &TokenStream, actor: &TokenStream) -> TokenStream {
+    // The compiler chooses the constant without looking at lifetimes, and would then reject a type that borrows.
+    if tokens::text(actor).contains('\'') {
+        return TokenStream::new();
+    }
     editor::only_for_rustc(quote! {
         const #name: ::core::option::Option<#support::StoredType> = {
             use #support::NotStored as _;

@@ -2,6 +2,8 @@
 
 use actor_wire::{Cure, InterfaceText, Mismatch, StoredState};
 
+const MOVE_FIELD: &str = "give the field `#[serde(default)]`, and declare it before the fields of opaque types";
+
 /// Returns a description of each change that breaks a rolling upgrade from `old` to `new`.
 pub(super) fn breaks(old: &InterfaceText, new: &InterfaceText) -> Vec<String> {
     let mut breaks = Vec::new();
@@ -45,10 +47,12 @@ fn of_state(old: &StoredState, new: Option<&StoredState>) -> Option<String> {
     let mismatch = new.check_reads(old).err()?;
     let cure = match mismatch.cure() {
         Cure::Default => "give the field `#[serde(default)]`",
-        Cure::KeepField | Cure::KeepVariant => "keep it, or raise the entity's version, and add a migration",
+        Cure::MoveField => MOVE_FIELD,
+        Cure::KeepField => "a stored field also keeps its value with `#[serde(alias)]`",
+        Cure::KeepVariant => "keep it, or raise the entity's version, and add a migration",
         _ => "keep the type, or raise the entity's version, and add a migration",
     };
-    Some(format!("the stored states of the entity `{kind}` do not load as they were: {mismatch}; {cure}"))
+    Some(format!("the stored states of the entity `{kind}` would not load whole: {mismatch}; {cure}"))
 }
 
 fn with_cure(mismatch: &Mismatch) -> String {
@@ -61,6 +65,7 @@ fn with_cure(mismatch: &Mismatch) -> String {
             "make a new parameter an `Option`; remove one only after a release in which it is that"
         }
         Cure::KeepVariant => "keep the variant, or its former name with `#[serde(rename)]`",
+        Cure::MoveField => MOVE_FIELD,
         Cure::KeepOrder => "keep the parameters in their order, and add new ones at the end",
         Cure::KeepType => "keep the type, and add a new field or a new method for the other one",
     };

@@ -16,6 +16,7 @@ use self::breaks::breaks;
 /// The variable that lets the test write its file.
 const VARIABLE: &str = "UPDATE_EXPECT";
 const HEADER: &str = "// Written by `actor_testkit::assert_compatible`, which compares the program with this file.\n\n";
+const HIDDEN_STATE: &str = "// If this generic actor is an entity, its state is not checked: its impl lacks the bounds for serde's traits.\n\n";
 /// A message shows this many of the lines that differ.
 const LINES_SHOWN_MAX: usize = 20;
 
@@ -34,7 +35,13 @@ const LINES_SHOWN_MAX: usize = 20;
 /// | `force` | in any case |
 ///
 /// A new method or variant counts as compatible. The file marks the parts without a known structure, which are not
-/// checked. The test knows no migrations, so a new version of an entity's state needs `force`.
+/// checked. The test sees the structure that `Deserialize` asks for, and so it does not see these:
+///
+/// - which values a type accepts, as when a `String` becomes a date;
+/// - the fields that `Serialize` leaves out;
+/// - the protocol behind a reference, which needs a test of its own;
+/// - whether an old node can load the states that a new one has saved;
+/// - migrations, so a new version of an entity's state needs `force`.
 ///
 /// # Panics
 /// If the file differs from the program, and may not be written. If the change is not compatible, the message names the
@@ -102,10 +109,11 @@ fn describe(interface: Interface) -> String {
         let state = interface.stored.map(|stored| {
             let with_defaults = true;
             let schema = DecodeContext::new(node.clone()).scope(|| (stored.state)(with_defaults));
-            StoredState { kind: (stored.kind)().into(), schema }
+            StoredState::new((stored.kind)(), schema)
         });
         runtime.block_on(node.shutdown());
-        InterfaceText { methods, state }.print()
+        let note = if interface.may_hide_state { HIDDEN_STATE } else { "" };
+        format!("{note}{}", InterfaceText { methods, state }.print())
     };
     std::thread::spawn(describe).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }

@@ -443,6 +443,15 @@ const _: () = {
     where
         shop::Account: ::distributed_actor::__macro::AssumedSend,
     {
+        type __IsExclusive = ::distributed_actor::__macro::Flag<
+            {
+                use ::distributed_actor::__macro::NoParts as _;
+                <::distributed_actor::__macro::Parts<
+                    shop::Account,
+                    0usize,
+                >>::IS_EXCLUSIVE
+            },
+        >;
         const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = const {
             &__JoinedTable::new(
                 &[
@@ -461,6 +470,12 @@ const _: () = {
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
             "shop",
         );
+        const __STORED: ::core::option::Option<
+            ::distributed_actor::__macro::StoredType,
+        > = {
+            use ::distributed_actor::__macro::NotStored as _;
+            <::distributed_actor::__macro::MaybeStored<shop::Account>>::STORED
+        };
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>
@@ -790,6 +805,14 @@ const _: () = {
                     shop::Account,
                     { __INDEX + 1 },
                 >>::IS_REENTRANT
+            };
+        const IS_EXCLUSIVE: ::core::primitive::bool = false
+            || {
+                use ::distributed_actor::__macro::NoParts as _;
+                <::distributed_actor::__macro::Parts<
+                    shop::Account,
+                    { __INDEX + 1 },
+                >>::IS_EXCLUSIVE
             };
     }
     #[doc(hidden)]

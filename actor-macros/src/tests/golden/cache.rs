@@ -544,6 +544,7 @@ const _: () = {
         Cache<S, T, N>: Sized,
         actors::__macro::RequirementOf<Cache<S, T, N>>: CacheCodec<S, T, N>,
     {
+        type __IsExclusive = actors::__macro::Flag<true>;
         const METHODS: &'static [actors::__macro::Entry<Self>] = &[
             actors::__macro::Entry::<Cache<S, T, N>>::of::<__get>(),
             #[cfg(feature = "more")]
@@ -560,6 +561,10 @@ const _: () = {
         const __FIND_PROTOCOLS: ::core::option::Option<actors::__macro::FindProtocols> = ::core::option::Option::Some(
             actors::__macro::find_protocols!(Self),
         );
+        const __STORED: ::core::option::Option<actors::__macro::StoredType> = {
+            use actors::__macro::NotStored as _;
+            <actors::__macro::MaybeStored<Cache<S, T, N>>>::STORED
+        };
         const HAS_ON_START: ::core::primitive::bool = true;
         fn __on_start<'__call>(
             &'__call mut self,

@@ -762,6 +762,14 @@ const _: () = {
                     { __INDEX + 1 },
                 >>::IS_REENTRANT
             };
+        const IS_EXCLUSIVE: ::core::primitive::bool = true
+            || {
+                use ::distributed_actor::__macro::NoParts as _;
+                <::distributed_actor::__macro::Parts<
+                    Sundial,
+                    { __INDEX + 1 },
+                >>::IS_EXCLUSIVE
+            };
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::BareActor
@@ -770,9 +778,19 @@ const _: () = {
         ::distributed_actor::__macro::Flag<{ !__HAS_OWN_IMPL && __EARLIER == 0 }>,
     > {
         type System = ::distributed_actor::__macro::DefaultSystem;
+        type IsExclusive = ::distributed_actor::__macro::Flag<
+            {
+                use ::distributed_actor::__macro::NoParts as _;
+                <::distributed_actor::__macro::Parts<Sundial, 0>>::IS_EXCLUSIVE
+            },
+        >;
         const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
             use ::distributed_actor::__macro::NoParts as _;
             <::distributed_actor::__macro::Parts<Sundial, 0>>::IS_REENTRANT
+        };
+        const STORED: ::core::option::Option<::distributed_actor::__macro::StoredType> = {
+            use ::distributed_actor::__macro::NotStored as _;
+            <::distributed_actor::__macro::MaybeStored<Sundial>>::STORED
         };
     }
     #[automatically_derived]
@@ -857,6 +875,14 @@ const _: () = {
                     { __INDEX + 1 },
                 >>::IS_REENTRANT
             };
+        const IS_EXCLUSIVE: ::core::primitive::bool = false
+            || {
+                use ::distributed_actor::__macro::NoParts as _;
+                <::distributed_actor::__macro::Parts<
+                    Sundial,
+                    { __INDEX + 1 },
+                >>::IS_EXCLUSIVE
+            };
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::BareActor
@@ -865,9 +891,19 @@ const _: () = {
         ::distributed_actor::__macro::Flag<{ !__HAS_OWN_IMPL && __EARLIER == 0 }>,
     > {
         type System = ::distributed_actor::__macro::DefaultSystem;
+        type IsExclusive = ::distributed_actor::__macro::Flag<
+            {
+                use ::distributed_actor::__macro::NoParts as _;
+                <::distributed_actor::__macro::Parts<Sundial, 0>>::IS_EXCLUSIVE
+            },
+        >;
         const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
             use ::distributed_actor::__macro::NoParts as _;
             <::distributed_actor::__macro::Parts<Sundial, 0>>::IS_REENTRANT
+        };
+        const STORED: ::core::option::Option<::distributed_actor::__macro::StoredType> = {
+            use ::distributed_actor::__macro::NotStored as _;
+            <::distributed_actor::__macro::MaybeStored<Sundial>>::STORED
         };
     }
     #[automatically_derived]

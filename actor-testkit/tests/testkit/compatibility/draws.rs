@@ -45,8 +45,10 @@ async fn the_verdict_agrees_with_two_nodes() {
         let mut hasher = DefaultHasher::new();
         seed.hash(&mut hasher);
         let drawn = hasher.finish() as usize;
-        let old = &ALL[drawn % ALL.len()];
-        let new = &ALL[drawn / ALL.len() % ALL.len()];
+        let first = drawn % ALL.len();
+        let old = &ALL[first];
+        // The versions of one type stand together, so most draws are small changes.
+        let new = &ALL[(first + ALL.len() + drawn / ALL.len() % 11 - 5) % ALL.len()];
         let verdict = verdict(old.check, new.check);
         let works = nodes_work_together(seed, old, new).await;
         assert_eq!(verdict.is_ok(), works, "seed {seed}, from {} to {}: {verdict:?}", old.name, new.name);

@@ -31,10 +31,6 @@ enum Filter {
 struct Id(u64);
 
 #[derive(Serialize, Deserialize)]
-#[serde(transparent)]
-struct Folders(BTreeMap<String, Folders>);
-
-#[derive(Serialize, Deserialize)]
 struct Watch {
     catalog: ActorRef<dyn Catalog>,
     #[serde(default)]
@@ -44,7 +40,7 @@ struct Watch {
 #[distributed_actor(name = "Catalog")]
 trait Catalog {
     fn names(&self, filter: Filter) -> Result<Page<String>, String>;
-    fn numbers(&self, folders: Folders) -> Page<(u8, f32)>;
+    fn numbers(&self, counts: BTreeMap<String, u8>) -> Page<(u8, f32)>;
 }
 
 #[distributed_actor(name = "Watcher")]
@@ -60,12 +56,28 @@ fn the_file_has_each_type_once_and_marks_what_is_not_checked() {
 
 method "Catalog::names"
     takes filter: Filter
-    returns Page
+    returns Page#String
     error string
 
 method "Catalog::numbers"
-    takes folders: Recursive
-    returns Page#2
+    takes counts: Map<string, u8>
+    returns Page#u8_f32
+
+enum Filter
+    All
+    Not: Filter
+    Between: { from: Id, to: Option<Id> = default }
+    Like: opaque "Value" [named] // has a part without a known structure, which is not checked
+
+newtype Id: u64
+
+struct Page#String
+    "all \"items\"": List<string>
+    cursor | next: Option<u64> = default
+
+struct Page#u8_f32
+    "all \"items\"": List<(u8, f32)>
+    cursor | next: Option<u64> = default
 "#;
     let text = Scratch::of(check_compatible::<dyn Catalog>).text();
     assert_eq!(text, expected);
@@ -136,6 +148,38 @@ entities! {
     without_owner: Account { cents: u32 };
     without_default: Account { cents: u32, owner: Option<String>, limit: u32 };
     field_renamed: Account { cents: u32, holder: Option<String> };
+}
+
+entities! {
+    with_variant: Account { last: Change };
+    with_longer_variant: Account { last: LongerChange };
+}
+
+#[derive(Default, Serialize, Deserialize)]
+enum Change {
+    #[default]
+    None,
+    Paid(u32),
+}
+
+#[derive(Default, Serialize, Deserialize)]
+enum LongerChange {
+    #[default]
+    None,
+    Paid(u32, #[serde(default)] u32),
+}
+
+/// An actor that borrows cannot be an entity, and compiles all the same.
+#[derive(Serialize, Deserialize)]
+struct Borrowing<'a>(&'a str);
+
+#[distributed_actor]
+impl Borrowing<'static> {}
+
+#[test]
+fn a_state_follows_the_rules_of_the_store() {
+    assert!(verdict(with_variant, with_longer_variant).unwrap_err().contains("Change::Paid"));
+    assert!(!Scratch::of(check_compatible::<Borrowing<'static>>).text().contains("entity"));
 }
 
 #[test]

@@ -80,7 +80,21 @@ const CASES: &[Case] = &[
         with_list::VERSION.check,
         &["old clients cannot call `Echo::echo`", "Item.tags", "`#[serde(default)]`"],
     ),
-    ("add a field without", states::VERSION.check, variant_with_field::VERSION.check, &[OLD_CLIENTS, "month"]),
+    (
+        "add a field without",
+        states::VERSION.check,
+        variant_with_field::VERSION.check,
+        &[OLD_CLIENTS, "State::Sent.month"],
+    ),
+    ("add a field without", with_ip::VERSION.check, list_after_ip::VERSION.check, &["Host.tags", "it has no default"]),
+    ("add a field that has", with_ip::VERSION.check, default_after_ip::VERSION.check, &[]),
+    (
+        "add a field without",
+        with_json::VERSION.check,
+        list_after_json::VERSION.check,
+        &["Event.labels", "declare it before"],
+    ),
+    ("add a field that has", with_json::VERSION.check, default_before_json::VERSION.check, &[]),
     ("remove a field |", with_default::VERSION.check, plain::VERSION.check, &[]),
     ("remove a field |", with_list::VERSION.check, plain::VERSION.check, &[NEW_CLIENTS, "Item.tags"]),
     (

@@ -1,5 +1,7 @@
 //! Versions of a type, each with an actor that returns what it gets.
 
+use std::net::{AddrParseError, IpAddr};
+
 use actor_testkit::__private::check_compatible;
 use distributed_actor::{ActorRef, Node, distributed_actor, system::BoxFuture};
 use serde::{Deserialize, Serialize};
@@ -15,6 +17,18 @@ pub(super) struct Version {
     pub(super) serve: fn(&Node),
     /// Sends values from a client to a server. Returns `false` if this version cannot make one, or if a call fails.
     pub(super) call: for<'a> fn(&'a Node, &'a Node, &'a [Value]) -> BoxFuture<'a, bool>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(try_from = "String")]
+struct Ip(String);
+
+impl TryFrom<String> for Ip {
+    type Error = AddrParseError;
+
+    fn try_from(text: String) -> Result<Self, AddrParseError> {
+        text.parse::<IpAddr>().map(|_| Self(text))
+    }
 }
 
 macro_rules! versions {
@@ -75,6 +89,14 @@ versions! {
     optional_name: Item, [{"id": 1, "name": "a"}, {"id": 1}], { struct Item { id: u32, name: Option<String> } }
     wider: Item, [{"id": 1, "name": "a"}], { struct Item { id: u64, name: String } }
     id_as_text: Item, [{"id": "1", "name": "a"}], { struct Item { id: String, name: String } }
+
+    // Their first fields refuse the first made-up value, or all of them.
+    with_ip: Host, [{"ip": "::1"}], { struct Host { ip: Ip } }
+    list_after_ip: Host, [{"ip": "::1", "tags": []}], { struct Host { ip: Ip, tags: Vec<u8> } }
+    default_after_ip: Host, [{"ip": "::1", "tags": []}], { struct Host { ip: Ip, #[serde(default)] tags: Vec<u8> } }
+    with_json: Event, [{"data": 1}], { struct Event { data: Value } }
+    list_after_json: Event, [{"data": 1, "labels": []}], { struct Event { data: Value, labels: Vec<u8> } }
+    default_before_json: Event, [{"data": 1, "labels": []}], { struct Event { #[serde(default)] labels: Vec<u8>, data: Value } }
 
     states: State, ["Open", {"Paid": 1}, {"Sent": {"day": 2}}], { enum State { Open, Paid(u32), Sent { day: u8 } } }
     states_reordered: State, ["Open", {"Paid": 1}, {"Sent": {"day": 2}}], { enum State { Sent { day: u8 }, Open, Paid(u32) } }

@@ -32,6 +32,8 @@ pub enum Cure {
     Default,
     /// Keep the name of a renamed field, or keep a removed field. The mismatch says so itself.
     KeepField,
+    /// Declare the field before those of opaque types.
+    MoveField,
     /// Keep the variant, or its former name.
     KeepVariant,
     /// Make the parameter an `Option`.
@@ -51,6 +53,12 @@ impl Mismatch {
 
     pub(super) fn in_result(self) -> Self {
         Self { why: format!("{} (in the result)", self.why), ..self }
+    }
+
+    /// Names the two sides, for a reader who is on neither of them.
+    #[cfg(feature = "interface-text")]
+    pub(super) fn between(self, writer: &str, reader: &str) -> Self {
+        Self { why: self.why.replace("the peer", writer).replace("this program", reader), ..self }
     }
 
     /// Returns `true` if the difference is inside a type, and not visible in the method's signature.
@@ -83,11 +91,18 @@ pub(super) enum Chance {
     /// Like `Last`, and each value of the writer has to be readable, also with any variant and with `None`.
     #[cfg_attr(not(feature = "interface-text"), allow(dead_code, reason = "only tests ask that much"))]
     EveryValue,
+    /// Like `EveryValue`, for the state of an entity. A store's reader does not bridge the length of a tuple as a node does.
+    #[cfg_attr(not(feature = "interface-text"), allow(dead_code, reason = "only tests compare states"))]
+    EveryState,
 }
 
 impl Chance {
     fn is_last(self) -> bool {
-        matches!(self, Self::Last | Self::EveryValue)
+        self == Self::Last || self.needs_every_value()
+    }
+
+    fn needs_every_value(self) -> bool {
+        matches!(self, Self::EveryValue | Self::EveryState)
     }
 }
 
@@ -253,7 +268,13 @@ impl Comparison<'_> {
         let is_named = self.writer.has(at_writer, Quirk::AsksAlways) || self.reader.has(at_reader, Quirk::AsksAlways);
         // Without its notes, fewer changes are known to be safe for the reader.
         let has_notes = self.reader.notes.is_some();
+        let bridges_tuples = has_notes && self.chance != Chance::EveryState;
         match (writer, reader) {
+            _ if self.writer.has_note(at_writer, &Note::Entries)
+                && !self.reader.has_note(at_reader, &Note::Entries) =>
+            {
+                Err(Mismatch::new(path, "a `Table` or a `Log` cannot be read as another type"))
+            }
             (Shape::Opaque(theirs), Shape::Opaque(ours)) if theirs == ours && is_named => Ok(()),
             (Shape::Opaque(_), _) | (_, Shape::Opaque(_)) if self.may_be_the_same(at_writer, at_reader) => {
                 self.leave_unchecked(at_writer, path)
@@ -282,7 +303,8 @@ impl Comparison<'_> {
                 self.compare(*b, *y, path)
             }
             (Shape::Tuple(theirs), Shape::Tuple(ours)) => {
-                let is_longer = has_notes && theirs.len() > ours.len() && self.writer.may_end_at(at_writer, ours.len());
+                let is_longer =
+                    bridges_tuples && theirs.len() > ours.len() && self.writer.may_end_at(at_writer, ours.len());
                 let is_shorter = theirs.len() < ours.len() && self.reader.may_end_at(at_reader, theirs.len());
                 if theirs.len() != ours.len() && !is_longer && !is_shorter {
                     return Err(other_type(writer, reader, path));
@@ -300,10 +322,12 @@ impl Comparison<'_> {
             (Shape::Struct(_, theirs), Shape::Struct(name, ours)) => {
                 self.compare_members(theirs, ours, (at_writer, reader), path)?;
                 let at = (at_writer, at_reader);
+                // The fields of a variant have no type of their own.
+                let name = if name.is_empty() { path } else { name };
                 for field in ours {
                     self.field(at, field, &format!("{name}.{}", field.name()))?;
                 }
-                self.refuse_renaming(theirs, ours, if name.is_empty() { path } else { name })
+                self.refuse_renaming(theirs, ours, name)
             }
             (Shape::Enum(_, theirs), Shape::Enum(name, ours)) => {
                 self.compare_members(theirs, ours, (at_writer, reader), path)?;
@@ -311,7 +335,7 @@ impl Comparison<'_> {
                 for theirs in theirs {
                     if let Some(ours) = common(ours, theirs) {
                         self.compare(theirs.node, ours.node, &format!("{name}::{}", ours.name()))?;
-                    } else if self.chance == Chance::EveryValue {
+                    } else if self.chance.needs_every_value() && !self.reader.has_note(at_reader, &Note::Open) {
                         let why = "the peer may send this variant, which this program does not know";
                         return Err(
                             Mismatch::new(&format!("{name}::{}", theirs.name()), why).cured_by(Cure::KeepVariant)
@@ -323,14 +347,16 @@ impl Comparison<'_> {
             _ if writer == reader && writer.parts().next().is_none() => Ok(()),
             _ if is_byte_string(self.writer, writer) && is_byte_string(self.reader, reader) => Ok(()),
             // The only field of a variant or a tuple struct has got further ones, which have defaults.
-            (Shape::Tuple(_), _) if has_notes && is_first_of(self.writer, at_writer, self.reader, reader) => {
+            (Shape::Tuple(_), _) if bridges_tuples && is_first_of(self.writer, at_writer, self.reader, reader) => {
                 self.note(at_writer, |part| {
                     part.is_first = true;
                     part.has_changed = true;
                 });
                 self.compare(writer.part(0), at_reader, path)
             }
-            (_, Shape::Tuple(_)) if is_first_of(self.reader, at_reader, self.writer, writer) => {
+            (_, Shape::Tuple(_))
+                if self.chance != Chance::EveryState && is_first_of(self.reader, at_reader, self.writer, writer) =>
+            {
                 self.note(at_writer, |part| {
                     part.is_alone = true;
                     part.has_changed = true;
@@ -342,7 +368,7 @@ impl Comparison<'_> {
                 self.note(at_writer, |part| part.has_changed = true);
                 self.compare(at_writer, *inner, path)
             }
-            (Shape::Option(_), _) if self.chance == Chance::EveryValue => Err(other_type(writer, reader, path)),
+            (Shape::Option(_), _) if self.chance.needs_every_value() => Err(other_type(writer, reader, path)),
             (Shape::Option(inner), _) => {
                 self.note(at_writer, |part| part.has_changed = true);
                 self.compare(*inner, at_reader, path)
@@ -459,6 +485,11 @@ impl Comparison<'_> {
             if is_noted || ours.default == HasDefault::No {
                 let why = "the peer does not send this field, and it has no default";
                 return Err(Mismatch::new(path, why).cured_by(Cure::Default));
+            }
+            let is_option = matches!(self.reader.shape(ours.node), Shape::Option(_));
+            if self.chance.is_last() && !is_option && self.reader.has_note(reader, &Note::Unsure(ours.name().into())) {
+                let why = "the peer does not send this field, and a field of an opaque type before it hides whether it has a default";
+                return Err(Mismatch::new(path, why).cured_by(Cure::MoveField));
             }
             return Ok(());
         };

@@ -25,15 +25,27 @@ pub(super) enum Note {
     Variant(usize, Box<str>),
     /// The value has a struct that reads no names. This is a hash of the structure that it shows when it is given lists.
     Outline(u64),
+    /// This field counts as having a default, but that could not be tried: an earlier field cannot be made up.
+    Unsure(Box<str>),
+    /// The enum reads unknown variants, too.
+    Open,
+    /// The map or the list is a `Table` or a `Log` in the state of an entity.
+    Entries,
 }
 
 impl Note {
     pub(super) fn of(quirk: Quirk) -> Option<Self> {
         match quirk {
             Quirk::AsksAlways => Some(Self::Named),
+            Quirk::Open => Some(Self::Open),
             Quirk::Variant(position, name) => Some(Self::Variant(position, name.into())),
             _ => None,
         }
+    }
+
+    /// Returns `false` for the notes that only the test for compatibility reads.
+    fn travels(&self) -> bool {
+        !matches!(self, Self::Unsure(_) | Self::Open | Self::Entries)
     }
 
     /// Returns the kind of the note and its content, which travel as the names of a field.
@@ -45,6 +57,9 @@ impl Note {
             Self::Required(field) => vec!["r".into(), field.clone()],
             Self::Variant(position, name) => vec!["v".into(), position.to_string().into(), name.clone()],
             Self::Outline(hash) => vec!["o".into(), hash.to_string().into()],
+            Self::Unsure(field) => vec!["u".into(), field.clone()],
+            Self::Open => vec!["p".into()],
+            Self::Entries => vec!["e".into()],
         }
     }
 
@@ -56,6 +71,9 @@ impl Note {
             ["r", field] => Self::Required(field.into()),
             ["v", position, name] => Self::Variant(position.parse().ok()?, name.into()),
             ["o", hash] => Self::Outline(hash.parse().ok()?),
+            ["u", field] => Self::Unsure(field.into()),
+            ["p"] => Self::Open,
+            ["e"] => Self::Entries,
             _ => return None,
         })
     }
@@ -67,7 +85,8 @@ impl Schema {
         if let Some(notes) = self.notes.take() {
             let member =
                 |(node, note): (u32, Note)| Member { names: note.to_words(), node, default: HasDefault::Unknown };
-            self.nodes.push(Shape::Struct(NOTES.into(), notes.into_iter().map(member).collect()));
+            let sent = notes.into_iter().filter(|(_, note)| note.travels());
+            self.nodes.push(Shape::Struct(NOTES.into(), sent.map(member).collect()));
         }
     }
 
@@ -77,7 +96,8 @@ impl Schema {
             && **name == *NOTES
         {
             let note = |member: &Member| Some((member.node, Note::from_words(&member.names().collect::<Vec<_>>())?));
-            self.notes = Some(members.iter().filter_map(note).take(NOTES_MAX).collect());
+            self.notes =
+                Some(members.iter().filter_map(note).filter(|(_, note)| note.travels()).take(NOTES_MAX).collect());
             self.nodes.pop();
         }
     }

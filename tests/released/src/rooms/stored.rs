@@ -28,7 +28,7 @@ const FURNISHED: &str = "a/b c%2F' 名前";
 
 fn builder(store: &Store) -> NodeBuilder {
     let visits = Entities::<Visit>::new(store.clone()).expire_after(SOON);
-    Node::builder().call_timeout(PATIENCE).host::<Room>("Room", store.clone()).host("Visits", visits)
+    Node::builder().call_timeout(PATIENCE).host::<Room>("Room", store.clone()).host("Visit", visits)
 }
 
 /// Writes what lasts only for a while, such as idempotency keys. The clock is a century ahead, so they are valid in every test.

@@ -8,7 +8,6 @@ use super::*;
 #[serde(default)]
 struct Easy {
     a: u8,
-    b: u8,
 }
 
 fn member(name: &str, node: u32) -> Member {

@@ -34,7 +34,6 @@ mod old {
             Adjacent(Payment),
             Longer(u8, i32),
             Single(u8),
-            Replaced(Only),
         }
         pub(super) struct Totals { paid: u32, owed: u32 }
         pub(super) enum Role { Guest, Admin }
@@ -46,7 +45,6 @@ mod old {
         pub(super) enum Event { Paid { sum: u32, tip: u32 } }
         #[serde(tag = "t", content = "c")]
         pub(super) enum Payment { Cash(u32), Card(Totals), Pair(u8, u8), Free }
-        pub(super) struct Only { #[serde(default)] before: u8 }
 
         pub(super) enum OneWay { Widened(u16, i8), Removed(Parcel), Bytes(Vec<u8>) }
         pub(super) struct Parcel { weight: u8, height: u8 }
@@ -60,7 +58,6 @@ mod new {
 
     types! {
         pub(super) enum BothWays {
-            Replaced(Only),
             Single(u8, #[serde(default)] u8),
             Longer(u8, i32, #[serde(default)] String),
             Adjacent(Payment),
@@ -86,7 +83,6 @@ mod new {
         pub(super) enum Happening { Paid { tip: u32, sum: u32 } }
         #[serde(tag = "t", content = "c")]
         pub(super) enum Payment { Free, Card(Totals), Pair(u8, u8), Cash(u32) }
-        pub(super) struct Only { #[serde(default)] after: u8 }
 
         pub(super) enum OneWay { Widened(u64, i32), Removed(Parcel), Bytes(Vec<u16>) }
         pub(super) struct Parcel { height: u8 }
@@ -130,7 +126,6 @@ fn samples(seed: &mut u64) -> Vec<Value> {
         { "Longer": [a, b, "more"] },
         { "Single": a },
         { "Single": [a, b] },
-        { "Replaced": { "before": a, "after": b } },
         { "Widened": [a * b, -(b as i64)] },
         { "Widened": [large, large] },
         { "Removed": { "weight": a, "height": b } },
@@ -189,11 +184,11 @@ fn check<W: Version, R: Version>(is_allowed: bool) -> (usize, usize) {
                         arrived += 1;
                     }
                     Err(refusal) => {
-                        // Without a schema, a field that takes the place of another one looks like a renamed one.
+                        // Without a schema, an alias is not known, so its field looks renamed.
                         let may_be_renamed = !is_known
                             && refusal.why.contains("former name")
-                            && (sample.get("Replaced").is_some()
-                                || sample.get("Aliased").is_some() && by_json != by_manual);
+                            && sample.get("Aliased").is_some()
+                            && by_json != by_manual;
                         assert!(!is_allowed || promised.is_none() || may_be_renamed, "{case}: {refusal:?}");
                         assert!(is_allowed || !is_known || refusal.is_early, "{case}: {refusal:?}");
                         refused += 1;

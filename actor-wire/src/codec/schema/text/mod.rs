@@ -24,6 +24,7 @@ use super::{
     notes::Note,
     shape::{Quirk, Schema, Shape},
 };
+use crate::assumptions::type_names;
 
 /// The words for the shapes without parts.
 const SIMPLE: [(&str, Shape); 17] = [
@@ -50,11 +51,21 @@ const SIMPLE: [(&str, Shape); 17] = [
 const KEYWORDS: [&str; 5] = ["Option", "List", "Map", "Stream", "opaque"];
 
 /// The words for the kinds of notes, and their letters on the wire.
-const NOTES: [(&str, &str); 6] =
-    [("named", "n"), ("tagged", "t"), ("shortest", "s"), ("required", "r"), ("variant", "v"), ("outline", "o")];
+const NOTES: [(&str, &str); 7] = [
+    ("named", "n"),
+    ("tagged", "t"),
+    ("shortest", "s"),
+    ("variant", "v"),
+    ("outline", "o"),
+    ("open", "p"),
+    ("entries", "e"),
+];
 
 /// The error type of a method that cannot fail.
 const NEVER: &str = "Never";
+
+const OLD: &str = "the old version";
+const NEW: &str = "the new version";
 
 /// One version of an actor or a protocol.
 #[derive(Debug, Default)]
@@ -97,7 +108,7 @@ impl InterfaceText {
     /// # Errors
     /// If the callee cannot read the caller's arguments, or the caller cannot read the results.
     pub fn check_old_caller(old: &MethodSchema, new: &MethodSchema) -> Result<(), Mismatch> {
-        check_call((old, Chance::EveryValue), (new, Chance::Last))
+        check_call(Side::old(old), Side::new(new))
     }
 
     /// Checks that a caller with the `new` version of a method can call the `old` one.
@@ -105,30 +116,60 @@ impl InterfaceText {
     /// # Errors
     /// Those of [`check_old_caller`](Self::check_old_caller).
     pub fn check_new_caller(old: &MethodSchema, new: &MethodSchema) -> Result<(), Mismatch> {
-        check_call((new, Chance::Last), (old, Chance::EveryValue))
+        check_call(Side::new(new), Side::old(old))
     }
 }
 
-/// Compares a caller with a callee. Each comes with the rule for the values that it writes.
-fn check_call(
-    (caller, of_arguments): (&MethodSchema, Chance),
-    (callee, of_results): (&MethodSchema, Chance),
-) -> Result<(), Mismatch> {
+/// The caller or the callee.
+struct Side<'a> {
+    schema: &'a MethodSchema,
+    name: &'static str,
+    /// The rule for the values that this side writes.
+    rule: Chance,
+}
+
+impl<'a> Side<'a> {
+    fn old(schema: &'a MethodSchema) -> Self {
+        Self { schema, name: OLD, rule: Chance::EveryValue }
+    }
+
+    fn new(schema: &'a MethodSchema) -> Self {
+        Self { schema, name: NEW, rule: Chance::Last }
+    }
+}
+
+fn check_call(caller: Side<'_>, callee: Side<'_>) -> Result<(), Mismatch> {
     // Nodes compare nothing if their hashes are equal.
-    if caller.to_bytes() == callee.to_bytes() {
+    if caller.schema.to_bytes() == callee.schema.to_bytes() {
         return Ok(());
     }
-    callee.arguments(caller, of_arguments)?;
-    caller.results(callee, of_results).map(drop).map_err(Mismatch::in_result)
+    let arguments = callee.schema.arguments(caller.schema, caller.rule);
+    arguments.map_err(|mismatch| mismatch.between(caller.name, callee.name))?;
+    let results = caller.schema.results(callee.schema, callee.rule);
+    results.map(drop).map_err(|mismatch| mismatch.between(callee.name, caller.name).in_result())
 }
 
 impl StoredState {
+    /// Describes a state by its schema between nodes, in which a `Table` looks like a map, and a `Log` like a list.
+    #[must_use]
+    pub fn new(kind: &str, mut schema: Schema) -> Self {
+        let has_entries = |node: &u32| {
+            let (path, _) = type_names::split_arguments(schema.type_name(*node).unwrap_or_default());
+            ["Table", "Log"].iter().any(|item| type_names::is_item(path, "actor_entity", item))
+        };
+        let notes: Vec<_> =
+            (0..schema.nodes.len() as u32).filter(has_entries).map(|node| (node, Note::Entries)).collect();
+        schema.notes.get_or_insert_default().extend(notes);
+        Self { kind: kind.into(), schema }
+    }
+
     /// Checks that this version of a state reads all that an earlier one has stored.
     ///
     /// # Errors
     /// If a stored state would not load, or would lose a value to a field's new name.
     pub fn check_reads(&self, earlier: &Self) -> Result<(), Mismatch> {
-        compare(&earlier.schema, &self.schema, "the state", Chance::EveryValue).map(drop)
+        let compared = compare(&earlier.schema, &self.schema, "the state", Chance::EveryState);
+        compared.map(drop).map_err(|mismatch| mismatch.between(OLD, NEW))
     }
 }
 

@@ -25,7 +25,7 @@ struct Parser {
     /// `None` for a named type whose definition has not come yet.
     nodes: Vec<Option<Shape>>,
     notes: Vec<(u32, Note)>,
-    /// The nodes of the named types, by their names and their numbers among the types of that name.
+    /// The nodes of the named types, by their names and by what follows their `#`.
     labels: HashMap<(String, String), u32>,
     methods: Vec<MethodNodes>,
     state: Option<(String, u32)>,
@@ -73,10 +73,6 @@ impl Parser {
             "struct" => Shape::Struct(name.into(), Vec::new()),
             "enum" => Shape::Enum(name.into(), Vec::new()),
             "newtype" => Shape::Newtype(name.into(), self.type_after_colon(tokens)?),
-            "type" => {
-                let inner = self.type_after_colon(tokens)?;
-                self.nodes[inner as usize].clone().ok_or("expected a type without a name")?
-            }
             _ => return Err(format!("`{keyword}` begins no item")),
         };
         self.open_type = Some(node);
@@ -171,10 +167,10 @@ impl Parser {
         Ok(parts)
     }
 
-    /// Takes the number that may follow the name of a type, and returns the type's node.
+    /// Takes the word that may follow the name of a type, and returns the type's node.
     fn label(&mut self, name: String, tokens: &mut Tokens) -> Result<u32, String> {
-        let number = if tokens.take('#') { tokens.name()? } else { String::new() };
-        let label = (name, number);
+        let suffix = if tokens.take('#') { tokens.name()? } else { String::new() };
+        let label = (name, suffix);
         if let Some(node) = self.labels.get(&label) {
             return Ok(*node);
         }
@@ -207,7 +203,12 @@ impl Parser {
         if let Some(((name, _), _)) = self.labels.iter().find(|(_, node)| self.nodes[**node as usize].is_none()) {
             return Err(format!("the type `{name}` is not defined"));
         }
-        let all = Schema { notes: Some(self.notes), ..Schema::of(self.nodes.into_iter().flatten().collect()) };
+        let nodes: Vec<_> = self.nodes.into_iter().flatten().collect();
+        for (node, shape) in (0..).zip(&nodes).filter(|(_, shape)| matches!(shape, Shape::Struct(..))) {
+            let unsure = shape.members().iter().filter(|field| field.default == HasDefault::Unknown);
+            self.notes.extend(unsure.map(|field| (node, Note::Unsure(field.name().into()))));
+        }
+        let all = Schema { notes: Some(self.notes), ..Schema::of(nodes) };
         let state = self.state.map(|(kind, node)| StoredState { kind, schema: all.extract(node) });
         let mut interface = InterfaceText { state, ..InterfaceText::default() };
         for MethodNodes { id, parameters, value, error } in self.methods {

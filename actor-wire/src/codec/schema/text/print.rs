@@ -1,14 +1,17 @@
 //! Writes the text of an interface. Each named type stands once, after the methods.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 
 use super::{
     InterfaceText, KEYWORDS, NEVER, NOTES, SIMPLE,
     tokens::{name, quoted},
 };
-use crate::codec::schema::{
-    notes::Note,
-    shape::{HasDefault, Member, Schema, Shape},
+use crate::{
+    assumptions::type_names,
+    codec::schema::{
+        notes::Note,
+        shape::{HasDefault, Member, Schema, Shape},
+    },
 };
 
 const INDENT: &str = "    ";
@@ -68,7 +71,6 @@ impl Printer {
     fn type_at(&mut self, schema: &Schema, node: u32) -> String {
         match name_of(schema.shape(node)) {
             Some(name) => self.label(schema, node, name),
-            None if contains_itself(schema, node) => self.label(schema, node, "Recursive"),
             None => self.unnamed(schema, node),
         }
     }
@@ -105,12 +107,18 @@ impl Printer {
         }
         let is_reserved = KEYWORDS.contains(&type_name) || SIMPLE.iter().any(|(word, _)| *word == type_name);
         let first = if is_reserved { quoted(type_name) } else { name(type_name) };
-        let mut label = first.clone();
-        let mut number = 1;
-        while self.definitions.contains_key(&label) {
-            number += 1;
-            label = format!("{first}#{number}");
-        }
+        // The instances of a generic type are told apart by their arguments, so that a new one renames no other.
+        let arguments = type_names::words_of_arguments(schema.type_name(node).unwrap_or_default());
+        let arguments = if schema.shape(node).is_via() { Vec::new() } else { arguments.split_whitespace().collect() };
+        let with_number = |number: u32| {
+            let mut words: Vec<_> = arguments.iter().map(|word| (*word).to_owned()).collect();
+            if number > 1 {
+                words.push(number.to_string());
+            }
+            let suffix = words.join("_");
+            if suffix.is_empty() { first.clone() } else { format!("{first}#{}", name(&suffix)) }
+        };
+        let label = (1..).map(with_number).find(|label| !self.definitions.contains_key(label)).unwrap_or_default();
         // Both are taken before the parts are written, which may lead back to this type.
         self.labels.insert(structure, label.clone());
         self.definitions.insert(label.clone(), String::new());
@@ -122,7 +130,6 @@ impl Printer {
     fn definition(&mut self, schema: &Schema, node: u32, label: &str) -> String {
         let shape = schema.shape(node);
         let keyword = match shape {
-            Shape::Struct(name, _) if !name.is_empty() => "struct",
             Shape::Enum(..) => "enum",
             Shape::Newtype(_, inner) => {
                 return self.line(|printer| {
@@ -130,7 +137,7 @@ impl Printer {
                     format!("newtype {label}{}: {}", printer.notes(schema, node), printer.type_at(schema, *inner))
                 });
             }
-            _ => return self.line(|printer| format!("type {label}: {}", printer.unnamed(schema, node))),
+            _ => "struct",
         };
         let mut definition = self.line(|printer| format!("{keyword} {label}{}", printer.notes(schema, node)));
         for member in shape.members() {
@@ -143,7 +150,9 @@ impl Printer {
     fn member(&mut self, schema: &Schema, whole: u32, member: &Member) -> String {
         let names: Vec<_> = member.names().map(name).collect();
         let names = names.join(" | ");
+        let is_option = matches!(schema.shape(member.node), Shape::Option(_));
         let default = match (schema.shape(whole), member.default) {
+            _ if !is_option && schema.has_note(whole, &Note::Unsure(member.name().into())) => " = unknown",
             (Shape::Enum(..), _) if *schema.shape(member.node) == Shape::Unit => return names,
             (Shape::Enum(..), _) | (_, HasDefault::No) => "",
             (_, HasDefault::Yes) => " = default",
@@ -157,7 +166,7 @@ impl Printer {
 
     fn notes(&mut self, schema: &Schema, node: u32) -> String {
         let mut text = String::new();
-        for note in schema.notes_of(node).filter(|note| !matches!(note, Note::Required(_))) {
+        for note in schema.notes_of(node).filter(|note| !matches!(note, Note::Required(_) | Note::Unsure(_))) {
             self.is_unchecked |= matches!(note, Note::Tagged(_));
             let words = note.to_words();
             let kind = NOTES.iter().find(|(_, letter)| **letter == *words[0]).map_or("", |(kind, _)| kind);
@@ -174,15 +183,4 @@ fn name_of(shape: &Shape) -> Option<&str> {
         Shape::Struct(name, _) | Shape::Enum(name, _) | Shape::Newtype(name, _) => Some(name),
         _ => None,
     }
-}
-
-/// Returns `true` if a node leads back to itself without passing a named type, as with `#[serde(transparent)]`.
-fn contains_itself(schema: &Schema, node: u32) -> bool {
-    let mut seen = HashSet::new();
-    let mut open = vec![node];
-    while let Some(next) = open.pop() {
-        let unnamed = schema.shape(next).parts().filter(|part| name_of(schema.shape(*part)).is_none());
-        open.extend(unnamed.filter(|part| seen.insert(*part)));
-    }
-    seen.contains(&node)
 }

@@ -71,7 +71,7 @@ impl<'de> Source<'de> for Tracer {
             }
         }
         if is_read {
-            if self.is_json && !self.at(at).was_read {
+            if (self.is_json || self.with_defaults) && !self.at(at).was_read {
                 self.learned += 1;
             }
             let named = self.named(at);

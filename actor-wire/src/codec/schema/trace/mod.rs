@@ -186,6 +186,8 @@ struct TracedNode {
     shortest: Option<usize>,
     /// The names of the fields that have aliases.
     own_names: Vec<&'static str>,
+    /// The fields whose defaults could not be tried.
+    unsure: Vec<Box<str>>,
     /// The content of a variant that the enum does not have, once that was tried.
     stranger: Option<u32>,
     aliases: Aliases,
@@ -301,6 +303,7 @@ impl Tracer {
         }
         for (at, node) in (0..).zip(&self.nodes) {
             let Some(&copy) = copies.get(&at) else { continue };
+            notes.extend(node.unsure.iter().map(|field| (copy, Note::Unsure(field.clone()))));
             match (schema.shape(copy), &node.shape) {
                 (Shape::Tuple(_), _) => notes.extend(node.shortest.map(|length| (copy, Note::Shortest(length)))),
                 (Shape::Struct(name, _), Some(Shape::Struct(_, fields))) => {
@@ -394,8 +397,10 @@ impl Tracer {
                 None => node.named.is_none_or(is_wanted),
                 Some(Shape::Struct(_, fields)) if fields.iter().any(is_untried) => true,
                 Some(Shape::Tuple(_)) if with_defaults && self.finds_notes && node.may_be_shorter => true,
-                // Samples need a value that the type accepts.
-                Some(shape) if self.is_json && !node.was_read && shape.parts().next().is_none() => true,
+                // Samples need a value that the type accepts. So does the trial of a later field's default.
+                Some(shape) if !node.was_read && shape.parts().next().is_none() => {
+                    self.is_json || self.with_defaults && !matches!(shape, Shape::Opaque(_))
+                }
                 Some(Shape::Enum(..)) if with_defaults && !self.is_json && node.stranger.is_none() => true,
                 Some(shape) if self.finds_aliases && node.aliases.untried(shape).is_some() => true,
                 Some(shape) => shape.parts().any(is_wanted),
@@ -415,8 +420,13 @@ impl Tracer {
     /// Learns from the end of a run.
     fn end(&mut self, result: Result<(), Fault>) {
         if let Some((at, field)) = self.omitted.take() {
-            let Some(Shape::Struct(_, fields)) = &mut self.at(at).shape else { return };
-            let is_missing = matches!(&result, Err(Fault::MissingField(name)) if fields[field].has_name(name));
+            let TracedNode { shape: Some(Shape::Struct(_, fields)), unsure, .. } = self.at(at) else { return };
+            let lacks = |field: &Member| matches!(&result, Err(Fault::MissingField(name)) if field.has_name(name));
+            let is_missing = lacks(&fields[field]);
+            // serde reports only the first field that is missing.
+            if !is_missing && fields[..field].iter().any(lacks) {
+                unsure.push(fields[field].name().into());
+            }
             // If something else is wrong with the value, reading will tell.
             fields[field].default = if is_missing { HasDefault::No } else { HasDefault::Yes };
             self.learned += 1;
