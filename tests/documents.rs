@@ -16,6 +16,7 @@ pages! {
     start: "../docs/start.md";
     streams: "../docs/streams.md";
     writing_a_transport: "../docs/writing-a-transport.md";
+    upgrades: "../docs/upgrades.md";
     writing_an_actor_system: "../docs/writing-an-actor-system.md";
     testkit: "../actor-testkit/README.md";
 }
