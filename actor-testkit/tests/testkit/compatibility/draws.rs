@@ -16,14 +16,19 @@ async fn nodes_work_together(seed: u64, old: &Version, new: &Version) -> bool {
     (old.serve)(&old_node);
     (new.serve)(&new_node);
     let Value::Array(values) = (old.samples)() else { panic!("{} has no list of samples", old.name) };
-    // A new program decides when it sends what is new, so it sends what the old one could. In JSON, these two differ.
-    let of_new: Vec<_> = values.iter().map(|value| with_paid_as_in(new, value.clone())).collect();
+    // A new program decides when it sends what is new, so it sends what the old one could.
+    let of_new: Vec<_> = values.iter().map(|value| as_json_of(new, value.clone())).collect();
     (old.call)(&old_node, &new_node, &values).await && (new.call)(&new_node, &old_node, &of_new).await
 }
 
-/// Writes the content of the variant `Paid` as this version reads it from JSON: alone, or in a tuple.
-fn with_paid_as_in(version: &Version, mut value: Value) -> Value {
+/// Writes a sample of another version as this one reads it from JSON.
+fn as_json_of(version: &Version, mut value: Value) -> Value {
     let samples = (version.samples)();
+    // The first variant has either name.
+    if value == "Open" || value == "New" {
+        return samples[0].clone();
+    }
+    // The content of `Paid` stands alone, or in a tuple.
     let own = samples.as_array().unwrap().iter().find_map(|sample| sample.get("Paid"));
     if let (Some(content), Some(own)) = (value.get_mut("Paid"), own) {
         *content = own.clone();

@@ -65,25 +65,26 @@ macro_rules! versions {
     };
 }
 
+// A process finds a method's types by a hash that leaves defaults out. So versions that differ only in those have other names.
 versions! {
     plain: Item, [{"id": 1, "name": "a"}], { struct Item { id: u32, name: String } }
     reordered: Item, [{"id": 1, "name": "a"}], { struct Item { name: String, id: u32 } }
     other_type_name: Article, [{"id": 1, "name": "a"}], { struct Article { id: u32, name: String } }
     with_list: Item, [{"id": 1, "name": "a", "tags": ["b"]}], { struct Item { id: u32, name: String, tags: Vec<String> } }
-    with_default: Item, [{"id": 1, "name": "a", "tags": ["b"]}], {
+    with_default: TaggedItem, [{"id": 1, "name": "a", "tags": ["b"]}], {
         #[serde(deny_unknown_fields)]
-        struct Item { id: u32, name: String, #[serde(default)] tags: Vec<String> }
+        struct TaggedItem { id: u32, name: String, #[serde(default)] tags: Vec<String> }
     }
     with_option: Item, [{"id": 1, "name": "a", "note": "b"}, {"id": 1, "name": "a"}], {
         struct Item { id: u32, name: String, note: Option<String> }
     }
-    option_renamed: Item, [{"id": 1, "name": "a", "remark": "b"}], {
+    option_renamed: Item, [{"id": 1, "name": "a", "remark": "b"}, {"id": 1, "name": "a"}], {
         struct Item { id: u32, name: String, remark: Option<String> }
     }
-    option_with_rename: Item, [{"id": 1, "name": "a", "note": "b"}], {
+    option_with_rename: Item, [{"id": 1, "name": "a", "note": "b"}, {"id": 1, "name": "a"}], {
         struct Item { id: u32, name: String, #[serde(rename = "note")] remark: Option<String> }
     }
-    option_with_alias: Item, [{"id": 1, "name": "a", "note": "b"}], {
+    option_with_alias: Item, [{"id": 1, "name": "a", "note": "b"}, {"id": 1, "name": "a"}], {
         struct Item { id: u32, name: String, #[serde(alias = "note")] remark: Option<String> }
     }
     optional_name: Item, [{"id": 1, "name": "a"}, {"id": 1}], { struct Item { id: u32, name: Option<String> } }
@@ -93,7 +94,9 @@ versions! {
     // Their first fields refuse the first made-up value, or all of them.
     with_ip: Host, [{"ip": "::1"}], { struct Host { ip: Ip } }
     list_after_ip: Host, [{"ip": "::1", "tags": []}], { struct Host { ip: Ip, tags: Vec<u8> } }
-    default_after_ip: Host, [{"ip": "::1", "tags": []}], { struct Host { ip: Ip, #[serde(default)] tags: Vec<u8> } }
+    default_after_ip: TaggedHost, [{"ip": "::1", "tags": []}], {
+        struct TaggedHost { ip: Ip, #[serde(default)] tags: Vec<u8> }
+    }
     with_json: Event, [{"data": 1}], { struct Event { data: Value } }
     list_after_json: Event, [{"data": 1, "labels": []}], { struct Event { data: Value, labels: Vec<u8> } }
     default_before_json: Event, [{"data": 1, "labels": []}], { struct Event { #[serde(default)] labels: Vec<u8>, data: Value } }
@@ -104,7 +107,7 @@ versions! {
         enum State { Open, Paid(u32), Sent { day: u8 }, Lost }
     }
     state_renamed: State, ["New", {"Paid": 1}, {"Sent": {"day": 2}}], { enum State { New, Paid(u32), Sent { day: u8 } } }
-    state_with_alias: State, ["Open", {"Paid": 1}, {"Sent": {"day": 2}}], {
+    state_with_alias: State, ["New", {"Paid": 1}, {"Sent": {"day": 2}}], {
         enum State { #[serde(alias = "Open")] New, Paid(u32), Sent { day: u8 } }
     }
     longer_variant: State, ["Open", {"Paid": [1]}, {"Sent": {"day": 2}}], {
@@ -113,7 +116,7 @@ versions! {
     variant_with_field: State, ["Open", {"Paid": 1}, {"Sent": {"day": 2, "month": 3}}], {
         enum State { Open, Paid(u32), Sent { day: u8, month: u8 } }
     }
-    variant_with_option: State, ["Open", {"Paid": 1}, {"Sent": {"day": 2, "month": 3}}], {
+    variant_with_option: State, ["Open", {"Paid": 1}, {"Sent": {"day": 2, "month": 3}}, {"Sent": {"day": 2}}], {
         enum State { Open, Paid(u32), Sent { day: u8, month: Option<u8> } }
     }
 }
