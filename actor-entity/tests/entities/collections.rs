@@ -363,7 +363,8 @@ async fn a_list_does_not_read_a_log_and_the_test_for_compatibility_says_so() {
     use actor_testkit::__private::{Update, check_compatible};
 
     let store = distributed_actor::MemoryStore::new();
-    WithLog::run_in(store.clone()).await;
+    assert_eq!(WithList::run_in(store.clone()).await, r#"{"amounts":[]}"#);
+    assert_eq!(WithLog::run_in(store.clone()).await, r#"{"amounts":[500]}"#);
     let node = Node::builder().entities::<WithList>("Shelf", store).start().await.unwrap();
     let error = node.entity::<WithList>("1").run().await.unwrap_err().to_string();
     assert!(error.contains("a `Table` or a `Log` is stored here"), "{error}");

@@ -297,7 +297,7 @@ async fn pools_cloned_servers_and_delegated_replies_run_side_by_side() {
     let began = Instant::now();
     let remote = scene.remote(&pool);
     assert_eq!(tokio::join!(remote.nap(SECOND), remote.nap(SECOND)), (Ok(1), Ok(1)));
-    let remote = ActorRef::<Napper>::resolve(&scene.far, cloned.id().clone()).unwrap();
+    let remote = ActorRef::<Napper>::resolve(&scene.far, *cloned.id()).unwrap();
     assert_eq!(tokio::join!(remote.nap(SECOND), remote.nap(SECOND)), (Ok(()), Ok(())));
     let passed_on = || front.pass_on(pool.clone(), SECOND);
     assert_eq!(tokio::join!(passed_on(), passed_on()), (Ok(2), Ok(2)));
