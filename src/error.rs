@@ -1,6 +1,6 @@
 pub use actor_core::{
-    CallError, Cause, CodecError, Exit, ExitReason, NetworkError, Never, Outcome, ParseIdError, ParseTraceParentError,
-    SystemError, SystemFailure, Terminated, TextError,
+    CallError, Cause, Code, CodecError, Coded, Exit, ExitReason, NetworkError, Never, Outcome, ParseIdError,
+    ParseTraceParentError, SystemError, SystemFailure, Terminated, TextError,
 };
 pub use actor_transport::{EnvError, ErrorPolicy, LimitsError, TransportError};
 #[cfg(all(any(feature = "tls", feature = "quic", feature = "development-ca"), not(target_family = "wasm")))]

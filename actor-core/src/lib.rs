@@ -126,14 +126,15 @@ pub use self::{
         dead_letter_log::DeadLetterLog,
         instance::find_instance_method,
         internals::Internals,
+        own_error::OwnError,
     },
     tidy_list::push_and_tidy,
 };
 #[cfg(feature = "protobuf")]
 pub use actor_wire::Protobuf;
 pub use actor_wire::{
-    ActorId, ActorIdentity, Arguments, As, BoxFuture, CallError, Cause, ChainLink, Codec, CodecError, DeadLetter,
-    DecodeContext, DecodeLimits, DecodeMemory, EncodeBuffer, Exit, ExitReason, Follows, InvocationDecoder,
+    ActorId, ActorIdentity, Arguments, As, BoxFuture, CallError, Cause, ChainLink, Code, Codec, CodecError, Coded,
+    DeadLetter, DecodeContext, DecodeLimits, DecodeMemory, EncodeBuffer, Exit, ExitReason, Follows, InvocationDecoder,
     InvocationEncoder, LogLimit, LogLine, Member, MethodInfo, MethodSchema, MethodTypes, Mismatch, NetworkError, Never,
     NodeId, OnceId, OneLine, Outcome, Parameter, ParseIdError, ParseTraceParentError, Pauses, Permit, Postcard, Reply,
     ResultHandler, Results, Schema, Segments, Shape, SystemError, SystemFailure, Terminated, TextError, TraceParent,
@@ -162,7 +163,7 @@ pub mod __intercept {
 /// Items with which a node adds to the spans of calls. Do not use them directly.
 #[doc(hidden)]
 pub mod __spans {
-    pub use crate::call::spans::{interceptors_span, note_refusal, note_unsent};
+    pub use crate::call::spans::{interceptors_span, mark_current, note_refusal, note_unsent, span_of_method};
 }
 
 /// Items with which a stream travels on other systems than a node. Do not use them directly.
@@ -192,7 +193,7 @@ pub mod __macro {
     pub use inventory;
 
     pub use crate::{
-        __error_form as error_form, __error_text as error_text, __find_protocols as find_protocols,
+        __error_form as error_form, __error_rules as error_rules, __find_protocols as find_protocols,
         __local_error_form as local_error_form, ActorRef, ActorSystem, As, BoxFuture, Call, Callable, Codec,
         Constructed, Constructor, ConstructorEntry, Context, DeclaredOf, Delegated, DistributedActor, Entry,
         ExitReason, Forward, IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard, Proxy, Reply,
@@ -229,7 +230,7 @@ pub mod __macro {
             },
             cloned_server::TakesSharedSelf,
             error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
-            error_text::{NoText, Texts, first_text},
+            error_rules::{ErrorTraits, NoTrait, default_code, first_function},
             extension::{
                 Extended, Extension, ExtensionLength, Joined, NoExtension, NoOwnImpl, OwnImplInfo, assert_extends,
             },
@@ -246,5 +247,5 @@ pub mod __macro {
             thread_safety::{AssumedSend, SendActor, SendSyncSystem},
         },
     };
-    pub use actor_wire::{MethodParts, NotResult, Probe, Registered};
+    pub use actor_wire::{ErrorRules, MethodParts, NotResult, Probe, Registered};
 }

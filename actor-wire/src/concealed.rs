@@ -76,10 +76,15 @@ pub(crate) fn reason<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, 
     serializer.serialize_str(if is_concealed() { NO_REASON } else { text })
 }
 
-/// Writes the reason for a refusal. That of a failed dial begins with an address. Any other one is meant for the caller.
+/// Writes the reason for a refusal. Unless a dial has failed, it is meant for the caller.
 pub(crate) fn refusal<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    let is_of_dial = is_concealed() && address_start(text) == Some(0);
-    serializer.serialize_str(if is_of_dial { "a backend has refused the server" } else { text })
+    serializer.serialize_str(if is_concealed() && is_of_dial(text) { "a backend has refused the server" } else { text })
+}
+
+/// Returns `true` if the reason for a refusal is that of a failed dial, which begins with an address.
+#[must_use]
+pub fn is_of_dial(why: &str) -> bool {
+    address_start(why) == Some(0)
 }
 
 /// Writes a text that may quote another error. All that follows an address is left out, because it may name the host again.

@@ -1,6 +1,8 @@
 //! The errors of calls: the method's own error, or the system's.
 
+mod code;
 mod returned;
+mod rules;
 mod text;
 
 use std::{
@@ -12,7 +14,12 @@ use std::{
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-pub use self::{returned::as_returned, text::Unexecuted};
+pub use self::{
+    code::{Code, Coded},
+    returned::{as_returned, returned_code},
+    rules::{ErrorRules, FindCode, FindText},
+    text::Unexecuted,
+};
 use crate::{NodeId, concealed, forms};
 
 /// The error of a call: the method's own error, or a failure of the system.
@@ -249,6 +256,8 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The peer is not allowed to make this call. Not executed.
+    ///
+    /// The [`code`](Self::code) tells a credential that is not valid from a right that is missing.
     Unauthorized {
         /// The reason for the refusal.
         #[serde(serialize_with = "concealed::refusal")]
@@ -369,11 +378,11 @@ pub enum SystemError {
         /// `NotExecuted` if the call has changed nothing, `Unknown` if the store may have saved the change.
         outcome: Outcome,
     },
-    /// A service that speaks another protocol has failed.
+    /// A service that speaks another protocol has failed, or an interceptor has panicked.
     Service {
         /// The method's mangled name.
         method: Box<str>,
-        /// The service's own words.
+        /// The service's own words, or what has panicked.
         #[serde(serialize_with = "concealed::reason")]
         why: Box<str>,
         /// `Unknown`, unless the service tells whether the method ran.

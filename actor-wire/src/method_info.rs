@@ -1,8 +1,8 @@
 //! Descriptions of distributed methods, which can be found by name and listed by tools.
 
-use std::{any::Any, fmt, time::Duration};
+use std::{fmt, time::Duration};
 
-use crate::hash::hash_name;
+use crate::{ErrorRules, hash::hash_name};
 
 /// Describes a distributed method at run time.
 #[derive(Debug, PartialEq, Eq)]
@@ -18,22 +18,8 @@ pub struct MethodInfo {
     timeout: Option<Duration>,
     /// Where an actor keeps its estimate of the method's run time.
     place: usize,
-    error_text: Option<ErrorText>,
+    error_rules: ErrorRules,
 }
-
-/// Returns the text of an error, if that has the type of one method's errors.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy)]
-pub struct ErrorText(pub fn(&dyn Any) -> Option<String>);
-
-/// The function follows from the method's signature, and its address is not unique.
-impl PartialEq for ErrorText {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for ErrorText {}
 
 /// One parameter of a distributed method, as written in the source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -119,22 +105,21 @@ impl MethodInfo {
             is_idempotent: false,
             timeout: None,
             place,
-            error_text: None,
+            error_rules: ErrorRules::UNKNOWN,
         }
     }
 
     #[doc(hidden)]
     #[must_use]
-    pub const fn with_error_text(mut self, error_text: Option<ErrorText>) -> Self {
-        self.error_text = error_text;
+    pub const fn with_error_rules(mut self, error_rules: ErrorRules) -> Self {
+        self.error_rules = error_rules;
         self
     }
 
-    /// Returns the text of an error that the method has returned, if its type has one.
     #[doc(hidden)]
     #[must_use]
-    pub fn text_of_error(&self, error: &dyn Any) -> Option<String> {
-        self.error_text?.0(error)
+    pub const fn error_rules(&self) -> ErrorRules {
+        self.error_rules
     }
 
     #[doc(hidden)]

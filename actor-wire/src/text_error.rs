@@ -8,7 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::concealed;
+use crate::{Code, Coded, concealed, forms};
 
 /// The maximum number of causes. A longer chain loses causes in the middle, never the root.
 const CAUSES_MAX: usize = 128;
@@ -34,6 +34,8 @@ const SOURCES_MAX: usize = 65_536;
 ///
 /// Guests and the clients of a gateway get only the outermost text, up to the first address such as `postgres://..`. The server
 /// logs the whole error of such a call, at most once a minute for each method.
+///
+/// A `TextError` keeps the [code](Coded) of the method's error. That is `Internal`, unless the error implements `Coded`.
 #[derive(Clone, Eq, Serialize, Deserialize)]
 #[serde(from = "Flat", into = "Flat")]
 pub struct TextError {
@@ -41,6 +43,7 @@ pub struct TextError {
     /// The text for strangers, if `text` quotes the causes of a nested call's error, or the words of a store.
     brief: Option<Box<str>>,
     io_kind: Option<ErrorKind>,
+    code: Code,
     source: Option<Box<TextError>>,
 }
 
@@ -70,6 +73,12 @@ impl TextError {
         self.io_kind
     }
 
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_code(self, code: Code) -> Self {
+        Self { code, ..self }
+    }
+
     fn with_brief_of(self, error: &dyn fmt::Display) -> Self {
         let brief = concealed::brief(error);
         Self { brief: (brief != self.text).then(|| brief.into()), ..self }
@@ -84,8 +93,9 @@ impl TextError {
         if causes.len() > CAUSES_MAX {
             causes.drain(CAUSES_MAX - 1..causes.len() - 1);
         }
-        let link = |source, text| Some(Box::new(Self { text, brief: None, io_kind: None, source }));
-        Self { text, brief: None, io_kind, source: causes.into_iter().rev().fold(None, link) }
+        let code = Code::Internal;
+        let link = |source, text| Some(Box::new(Self { text, brief: None, io_kind: None, code, source }));
+        Self { text, brief: None, io_kind, code, source: causes.into_iter().rev().fold(None, link) }
     }
 
     fn causes(&self) -> impl Iterator<Item = &str> {
@@ -96,7 +106,7 @@ impl TextError {
 impl PartialEq for TextError {
     fn eq(&self, other: &Self) -> bool {
         // `brief` does not travel.
-        (&self.text, self.io_kind, &self.source) == (&other.text, other.io_kind, &other.source)
+        (&self.text, self.io_kind, self.code, &self.source) == (&other.text, other.io_kind, other.code, &other.source)
     }
 }
 
@@ -127,6 +137,12 @@ impl Error for TextError {
     }
 }
 
+impl Coded for TextError {
+    fn code(&self) -> Code {
+        self.code
+    }
+}
+
 /// Keeps the [kind](TextError::io_kind).
 impl From<TextError> for io::Error {
     fn from(error: TextError) -> Self {
@@ -147,22 +163,26 @@ struct Flat {
 impl From<TextError> for Flat {
     fn from(error: TextError) -> Self {
         let io_kind = error.io_kind.map(|kind| format!("{kind:?}"));
-        if concealed::is_concealed() {
+        let (text, mut causes) = if concealed::is_concealed() {
             let text = concealed::up_to_address(error.brief()).into_owned();
             if error.source.is_some() || text != error.text {
                 concealed::note_shortened(format!("{error:#}"));
             }
-            return Self { text, causes: Vec::new(), io_kind };
-        }
-        let causes = error.causes().map(Into::into).collect();
-        Self { text: error.text, causes, io_kind }
+            (text, Vec::new())
+        } else {
+            let causes = error.causes().map(Into::into).collect();
+            (error.text, causes)
+        };
+        forms::push_code(error.code, &mut causes);
+        Self { text, causes, io_kind }
     }
 }
 
 impl From<Flat> for TextError {
-    fn from(Flat { text, causes, io_kind }: Flat) -> Self {
+    fn from(Flat { text, mut causes, io_kind }: Flat) -> Self {
+        let code = forms::pop_code(&mut causes);
         let named = |name: String| IO_KINDS.iter().copied().find(|kind| format!("{kind:?}") == name);
-        Self::linked(text, causes, io_kind.map(|name| named(name).unwrap_or(ErrorKind::Other)))
+        Self::linked(text, causes, io_kind.map(|name| named(name).unwrap_or(ErrorKind::Other))).with_code(code)
     }
 }
 

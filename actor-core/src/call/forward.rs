@@ -1,7 +1,7 @@
 //! Passes calls on to an actor of any type, on any node.
 
 use std::{
-    any::{Any, TypeId},
+    any::{Any, TypeId, type_name},
     fmt,
     future::poll_fn,
     pin::Pin,
@@ -20,8 +20,8 @@ use super::{
 };
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, Credential, DecodeContext, DecoderOf, ErrorType,
-    HandlerOf, Header, IdOf, IncomingCall, Method, MethodInfo, MethodTypes, Permit, Reply, ResultHandler, SystemError,
-    streams,
+    HandlerOf, Header, IdOf, IncomingCall, Method, MethodInfo, MethodTypes, OwnError, Permit, Reply, ResultHandler,
+    SystemError, streams,
     system::{any_result::ResultSlot, encoding::answer_on},
     system::{
         instance::{Instance, info_of},
@@ -280,7 +280,7 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
 pub struct AnyError {
     /// The error's type.
     pub ty: TypeId,
-    /// Its class in statistics, which is the name of the type.
+    /// The name of that type, and the error's code.
     pub class: ErrorType,
     /// The error, if it could be decoded.
     pub value: Option<Box<dyn Any + Send>>,
@@ -288,14 +288,17 @@ pub struct AnyError {
 
 /// Decodes the own error of `M`, and notes it in the call's span. Its type is returned even if decoding fails.
 fn decode_error<A: ?Sized + Callable + 'static, M: Method<A>>(mut body: Bytes, context: &DecodeContext) -> AnyError {
-    fn erase<E: Send + 'static>(error: Option<E>) -> AnyError {
-        let class = ErrorType::own::<E>();
+    fn erase<E: Send + 'static>(method: &MethodInfo, error: Option<E>) -> AnyError {
+        let class = match &error {
+            Some(error) => OwnError::of(error).class(method),
+            None => ErrorType::own(type_name::<E>(), method, None),
+        };
         if error.is_some() {
             spans::mark_current(class);
         }
         AnyError { ty: TypeId::of::<E>(), class, value: error.map(|error| Box::new(error) as _) }
     }
-    erase(catch_panic(|| M::Reply::decode_error(&mut body, context)).ok().and_then(Result::ok))
+    erase(M::INFO, catch_panic(|| M::Reply::decode_error(&mut body, context)).ok().and_then(Result::ok))
 }
 
 impl IncomingCall {

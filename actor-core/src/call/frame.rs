@@ -14,7 +14,7 @@ use std::{
 use actor_wire::OnDrop;
 
 use super::{abandoned::MethodEnding, header::Header, metadata::Metadata, scope::Named, waits::Waits};
-use crate::{CallScope, MethodInfo, SystemError, TraceParent, catch_panic};
+use crate::{CallScope, MethodInfo, OwnError, TraceParent, catch_panic};
 
 // One pointer, because the processor stalls if it copies a wider value that was just written in parts.
 scoped_tls_hkt::scoped_thread_local!(static CURRENT: for<'a> &'a Current<'a>);
@@ -254,19 +254,20 @@ pub(crate) fn note_effect() {
     }
 }
 
-/// Reports the running method, which has no caller, as a dead letter. `error` gets its description.
+/// Returns the method of the current frame. A `fn` that runs without a frame finds that of its caller.
 #[cold]
-pub(crate) fn report_failure(error: &dyn Fn(&MethodInfo) -> Option<SystemError>) {
-    if !CURRENT.is_set() {
-        return;
-    }
-    CURRENT.with(|&Current { frame, actor }| {
-        let Some(method) = frame.method else { return };
-        match (error(method), actor, frame.scope()) {
-            (Some(error), Some(actor), _) => actor.report_failure(method, error),
-            (Some(error), None, Some(scope)) => scope.dead_letter(method, error),
-            _ => {}
-        }
+pub(super) fn running_method() -> Option<&'static MethodInfo> {
+    if CURRENT.is_set() { CURRENT.with(|current| current.frame.method) } else { None }
+}
+
+/// Reports the running method, which has returned `error` and has no caller, as a dead letter.
+#[cold]
+pub(crate) fn report_failure(error: OwnError<'_>) {
+    let Some(method) = running_method() else { return };
+    CURRENT.with(|&Current { frame, actor }| match (actor, frame.scope()) {
+        (Some(actor), _) => actor.report_failure(method, error.to_failure(method)),
+        (None, Some(scope)) => scope.dead_letter(method, error.to_failure(method)),
+        (None, None) => {}
     });
 }
 

@@ -58,8 +58,8 @@ use actor_wire::runtime::coop;
 
 pub(crate) use self::options::CallOptions;
 use crate::{
-    ActorSystem, BoxFuture, CallError, CallResult, Callable, Delegated, ErrorType, FailureOf, Method, MethodInfo,
-    Reply, RequirementOf, SystemError, Target, ThrownOf,
+    ActorSystem, BoxFuture, CallError, CallResult, Callable, Delegated, FailureOf, Method, MethodInfo, OwnError, Reply,
+    RequirementOf, SystemError, Target,
     call::{
         any_call::TypedCall,
         delegated::ReplySource,
@@ -201,7 +201,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
                 Tried::Ran => match result.0 {
                     Some(Ok(value)) => Ok(value),
                     Some(Err(error)) => {
-                        count_thrown(target.callee(), info, ErrorType::own::<ThrownOf<M, A>>());
+                        count_thrown(target.callee(), info, OwnError::of(&error));
                         Err(CallError::Actor(error))
                     }
                     None => Err(CallError::System(failed(target, info, SystemError::Cancelled))),

@@ -27,7 +27,7 @@ use super::{
     wait_recording::{keep_wait, record_remote_wait},
 };
 use crate::{
-    ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, SystemError, SystemFailure,
+    ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, OwnError, SystemError, SystemFailure,
     cell::ActorCell,
     streams::sending::SentStreams,
     system::{
@@ -250,7 +250,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let ended = ended.map_err(|error| self.of_protocol(error));
         if let Some(span) = self.options.remote_span() {
             match (&ended, self.call.result().thrown()) {
-                (Ok(()), Some(thrown)) => mark_current(thrown),
+                (Ok(()), Some(thrown)) => mark_current(thrown.class(self.info)),
                 (Ok(()), None) => {}
                 (Err(error), _) => mark_failed(span, &system_error(error)),
             }
@@ -336,8 +336,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
 /// Counts a method's own error.
 #[inline(never)]
-pub(crate) fn count_thrown<S: ActorSystem>(callee: Callee<'_, S>, method: &'static MethodInfo, thrown: ErrorType) {
-    count(callee, method, thrown, &|| format!("an error of type {}", thrown.name()));
+pub(crate) fn count_thrown<S: ActorSystem>(callee: Callee<'_, S>, method: &'static MethodInfo, thrown: OwnError<'_>) {
+    if let Some(statistics) = callee.system.statistics() {
+        statistics.threw(method, side_of(callee), callee.id, thrown.class(method), &|| thrown.text(method));
+    }
 }
 
 /// Counts an error of the system, and returns it. A local call whose method has not begun gets its span here.
@@ -354,7 +356,7 @@ pub(crate) fn counted<S: ActorSystem>(callee: Callee<'_, S>, method: &'static Me
     error
 }
 
-/// Counts a failed call in the statistics: on the callee's side if the actor is local, and else on the caller's.
+/// Counts a failed call in the statistics.
 fn count<S: ActorSystem>(
     callee: Callee<'_, S>,
     method: &'static MethodInfo,
@@ -362,9 +364,13 @@ fn count<S: ActorSystem>(
     text: &dyn Fn() -> String,
 ) {
     if let Some(statistics) = callee.system.statistics() {
-        let side = if callee.local().is_some() { CallSide::Callee } else { CallSide::Caller };
-        statistics.failed_with(method, side, callee.id, class, text);
+        statistics.failed_with(method, side_of(callee), callee.id, class, text);
     }
+}
+
+/// Returns the side on which a call counts: the callee's if the actor is local, and else the caller's.
+fn side_of<S: ActorSystem>(callee: Callee<'_, S>) -> CallSide {
+    if callee.local().is_some() { CallSide::Callee } else { CallSide::Caller }
 }
 
 /// The caller of a method that begins on its task.

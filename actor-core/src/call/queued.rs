@@ -18,7 +18,7 @@ use super::{
     deadline::Expiry,
     header::Header,
     parts::CallParts,
-    reply_cell::{ReplyCell, ReplyReceiver, Waited},
+    reply_cell::{CountLate, ReplyCell, ReplyReceiver, Waited},
     result_to::{Receiver, ResultCell},
     wait_recording::record_wait,
     waits::{Turn, Wait, WaitFor, Waits},
@@ -54,6 +54,7 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
 /// The cell in which a queued call gets its result, and what its caller needs to give up.
 pub(crate) struct PendingReply<S: ActorSystem> {
     cell: Arc<ResultCell<S>>,
+    method: &'static MethodInfo,
     /// The times of the call. Once its deadline has passed, the overtime takes its place.
     times: Header,
     /// Tells the method that its caller has given up.
@@ -68,13 +69,13 @@ impl<S: ActorSystem> PendingReply<S> {
     pub(crate) fn new(
         actor: &ActorCell<S>,
         header: Header,
-        method: &MethodInfo,
+        method: &'static MethodInfo,
         delegates: bool,
         caller: Option<Waker>,
     ) -> (Self, Box<CallParts>) {
         let cell = Arc::new(ReplyCell::waking(caller));
         let cancel = cancel_token(actor, &header, method, delegates);
-        let reply = Self { cell: cell.clone(), times: header.times(), cancel: cancel.clone() };
+        let reply = Self { cell: cell.clone(), method, times: header.times(), cancel: cancel.clone() };
         let may_be_shed = !method.is_urgent() && !header.is_live();
         (
             reply,
@@ -195,7 +196,7 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
     #[cold]
     fn abandon(&mut self) -> Waited<Box<dyn AnyResult<S>>, Never, Box<SystemError>> {
-        let waited = self.reply.cell.abandon(&|| late_reply(&self.actor.system));
+        let waited = self.reply.cell.abandon(&|| late_reply(self.actor, self.reply.method));
         if let Some(cancel) = self.reply.cancel.take() {
             cancel.cancel();
         }
@@ -306,12 +307,19 @@ fn cancel_token<S: ActorSystem>(
     if delegates || may_call_back || may_be_cut() { Some(CancelToken::new()) } else { None }
 }
 
-/// Returns a function that counts a reply which comes when its caller has gone.
-fn late_reply<S: ActorSystem>(system: &S) -> Option<Box<dyn FnOnce() + Send>> {
-    system.statistics()?;
-    let system = system.unguarded();
-    Some(Box::new(move || {
+/// Returns a function that counts a reply which comes when its caller has gone, and logs a fault that would be lost with it.
+fn late_reply<S: ActorSystem>(
+    actor: &ActorCell<S>,
+    method: &'static MethodInfo,
+) -> Option<CountLate<Box<dyn AnyResult<S>>>> {
+    actor.system.statistics()?;
+    let system = actor.system.unguarded();
+    let id = actor.id.clone();
+    Some(Box::new(move |reply| {
         if let Some(statistics) = system.statistics() {
+            if let Some(thrown) = reply.thrown() {
+                statistics.log_fault(method, &id, thrown.class(method), &|| thrown.text(method));
+            }
             statistics.late_reply();
         }
     }))

@@ -12,7 +12,7 @@ use std::{
     task::{Context as TaskContext, Poll},
 };
 
-use actor_wire::{lock, now_or_never, runtime::coop::unconstrained};
+use actor_wire::{forms, lock, now_or_never, runtime::coop::unconstrained};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, ser::Error as _};
 
 use crate::{
@@ -135,7 +135,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// Fails if others who get this reference would reach an actor of this node without the reference's interceptors.
     #[doc(hidden)]
     pub fn refuse_if_guarded(this: &Self) -> Result<(), SystemError> {
-        if is_guarded(this) { Err(SystemError::Unauthorized { why: GUARDED.into() }) } else { Ok(()) }
+        if is_guarded(this) { Err(forms::forbidden(GUARDED)) } else { Ok(()) }
     }
 
     /// Returns a reference that does not keep the actor alive.

@@ -49,8 +49,10 @@ struct ReplyState<V, E, F> {
     caller: Option<Waker>,
     result: Option<Result<V, CallError<E, F>>>,
     /// Set if the caller has given up. Counts the reply if it still comes.
-    count_late: Option<Box<dyn FnOnce() + Send>>,
+    count_late: Option<CountLate<V>>,
 }
+
+pub(crate) type CountLate<V> = Box<dyn FnOnce(&V) + Send>;
 
 #[derive(Clone, Copy, PartialEq)]
 enum ReplyStage {
@@ -104,10 +106,10 @@ impl<V, E, F> ReplyCell<V, E, F> {
             }
             ReplyStage::Done => {}
             ReplyStage::Over => {
-                if let Some(count) = state.count_late.take()
-                    && !matches!(result, Err(CallError::System(_)))
-                {
-                    count();
+                let count = state.count_late.take();
+                drop(state);
+                if let (Some(count), Ok(reply)) = (count, &result) {
+                    count(reply);
                 }
             }
         }
@@ -131,7 +133,7 @@ impl<V, E, F> ReplyCell<V, E, F> {
     }
 
     /// Gives up waiting for the result. If it may still come, `late` returns the function that counts it.
-    pub(crate) fn abandon(&self, late: &dyn Fn() -> Option<Box<dyn FnOnce() + Send>>) -> Waited<V, E, F> {
+    pub(crate) fn abandon(&self, late: &dyn Fn() -> Option<CountLate<V>>) -> Waited<V, E, F> {
         let mut state = lock(&self.state);
         let result = state.result.take();
         state.caller = None;

@@ -8,15 +8,16 @@ use std::{
 };
 
 use super::{
-    frame::report_failure, parts::CallParts, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown,
+    frame::{report_failure, running_method},
+    parts::CallParts,
+    peer_answer::PeerAnswer,
+    reply_cell::ReplyCell,
+    spans::note_thrown,
 };
 use crate::{
-    ActorSystem, ErrorType, Header, Never, Permit, SystemError,
+    ActorSystem, ErrorType, Header, Never, OwnError, Permit, SystemError,
     cell::{access::Access, spare},
-    system::{
-        any_result::{AnyResult, BegunMethod},
-        error_text::failure_of,
-    },
+    system::any_result::{AnyResult, BegunMethod},
 };
 
 /// The receiver of a method's result.
@@ -47,8 +48,10 @@ impl<S: ActorSystem> Receiver<S> {
         let has_caller = !matches!(self, Self::OneWay);
         let thrown = result.thrown();
         note_result(thrown, has_caller);
-        if thrown.is_some() && self.drops_error() {
-            report_failure(&|method| failure_of(method, result));
+        if let Some(thrown) = thrown
+            && self.drops_error()
+        {
+            report_failure(thrown);
         }
         match self {
             Self::OneWay => {}
@@ -116,14 +119,17 @@ pub(crate) fn drop_result<S: ActorSystem>(result: &mut dyn AnyResult<S>) {
     let has_caller = false;
     let thrown = result.thrown();
     note_result(thrown, has_caller);
-    if thrown.is_some() {
-        report_failure(&|method| failure_of(method, result));
+    if let Some(thrown) = thrown {
+        report_failure(thrown);
     }
 }
 
 /// Notes how the running method ends, for its span and the statistics. An error counts only if there is a caller.
 #[inline]
-pub(crate) fn note_result(thrown: Option<ErrorType>, has_caller: bool) {
+pub(crate) fn note_result(thrown: Option<OwnError<'_>>, has_caller: bool) {
     note_thrown(thrown);
-    ErrorType::set_latest(if has_caller { thrown } else { None });
+    ErrorType::set_latest(match thrown {
+        Some(thrown) if has_caller => running_method().map(|method| thrown.class(method)),
+        _ => None,
+    });
 }

@@ -8,11 +8,13 @@ use actor_wire::system_error;
 use tracing::{Instrument, Span, field::Empty, level_filters::LevelFilter};
 
 use super::{
-    frame::{in_method, in_own_span, with_own_span},
+    frame::{in_method, in_own_span, running_method, with_own_span},
     header::Header,
     trace::{TracePropagator, trace_state_in},
 };
-use crate::{BoxFuture, CallScope, ErrorType, MethodInfo, OneLine, Settings, SystemError, SystemFailure, TraceParent};
+use crate::{
+    BoxFuture, CallScope, ErrorType, MethodInfo, OneLine, OwnError, Settings, SystemError, SystemFailure, TraceParent,
+};
 
 const TARGET: &str = "distributed_actor";
 
@@ -33,6 +35,7 @@ macro_rules! call_span {
             otel.status_description = Empty,
             rpc.system.name = "distributed_actor",
             rpc.method = %$method.rpc_name(),
+            rpc.response.status_code = Empty,
             error.type = Empty,
             $($fields)*
         )
@@ -73,6 +76,13 @@ impl JobSpans {
             mark_failed(own, error);
         }
     }
+}
+
+/// Returns the current span if a method is running, for work that goes on after that method.
+#[inline]
+#[must_use]
+pub fn span_of_method() -> Option<Box<Span>> {
+    if in_method() { span_of_caller() } else { None }
 }
 
 /// Returns the current span, for a method that runs on another task than its caller.
@@ -227,11 +237,12 @@ pub(crate) fn in_span<'a, T: 'a, F: SystemFailure>(
 
 /// Marks the span of the running method if that has returned an error.
 #[inline]
-pub(crate) fn note_thrown(thrown: Option<ErrorType>) {
+pub(crate) fn note_thrown(thrown: Option<OwnError<'_>>) {
     if let Some(thrown) = thrown
         && in_own_span()
+        && let Some(method) = running_method()
     {
-        mark_current(thrown);
+        mark_current(thrown.class(method));
     }
 }
 
@@ -245,7 +256,7 @@ pub fn note_unsent(error: &SystemError) {
 
 /// Marks the current span with a method's own error, if it is the span of a call.
 #[cold]
-pub(crate) fn mark_current(thrown: ErrorType) {
+pub fn mark_current(thrown: ErrorType) {
     let span = Span::current();
     if span.metadata().is_some_and(|span| span.target() == TARGET) {
         mark(&span, thrown);
@@ -260,5 +271,6 @@ pub(crate) fn mark_failed(span: &Span, error: &SystemError) {
 
 fn mark(span: &Span, error: ErrorType) {
     span.record("error.type", error.name());
+    span.record("rpc.response.status_code", error.code().name());
     span.record("otel.status_code", "error");
 }

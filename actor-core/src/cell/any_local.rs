@@ -7,7 +7,7 @@ use std::{
     task::{Poll, Waker},
 };
 
-use actor_wire::OnDrop;
+use actor_wire::{OnDrop, forms};
 
 use crate::{
     ActorState, ActorSystem, AnyLocal, Callable, CancelToken, Incoming, IncomingCall, Local, MethodInfo, MethodTypes,
@@ -114,7 +114,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     }
 
     fn closed_to_others(&self) -> SystemError {
-        SystemError::Unauthorized { why: format!("actor {} is closed to other nodes", self.0.id).into() }
+        forms::forbidden(&format!("actor {} is closed to other nodes", self.0.id))
     }
 
     /// Runs a method like [`execute`](Self::execute), for a system that has the call's header.

@@ -27,7 +27,6 @@ use crate::{
         AnyEntry,
         any_result::{AnyResult, BegunMethod, Receive, ResultSlot},
         encoding::{answer_on, record_arguments},
-        error_text::failure_of,
         method::types_of,
     },
 };
@@ -284,9 +283,9 @@ impl<S: ActorSystem> Recipient<S> for RemoteCaller<'_, S> {
     fn receive(&mut self, result: &mut dyn AnyResult<S>) {
         if let Some(handler) = self.handler.take() {
             if handler.is_one_way()
-                && let Some(error) = failure_of(self.method, result)
+                && let Some(error) = result.thrown()
             {
-                self.cell.dead_letter(Some(self.method), error);
+                self.cell.dead_letter(Some(self.method), error.to_failure(self.method));
             }
             answer_on(&self.cell.system, result, handler);
         }

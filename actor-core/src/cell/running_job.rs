@@ -32,6 +32,9 @@ use crate::{
     statistics::Calling,
 };
 
+/// A shorter wait before a method begins is left out of its time, so that short calls need no record.
+const WAIT_MIN: Duration = Duration::from_millis(1);
+
 /// A job that has begun. It has to be [ended](Self::end).
 #[derive(Default)]
 pub(crate) struct RunningJob {
@@ -52,6 +55,8 @@ struct JobRecord {
     /// Set if the time to the job's end or its first await is measured.
     measured: Option<Measured>,
     time: JobTime,
+    /// For how long the call has waited before it began, if that was at least `WAIT_MIN`.
+    queued: Option<Duration>,
     /// `true` once the job has waited for something.
     has_waited: bool,
     /// `true` if the call had waited for half of its time when it began.
@@ -134,6 +139,7 @@ impl RunningJob {
             self.began = Some(now());
         }
         let began_late = call.as_ref().zip(self.began).is_some_and(|(call, now)| is_late(&call.header, now));
+        let queued = call.as_ref().zip(self.began).and_then(|(call, now)| queue_time(call, now));
         if let Some(Err(error)) = call.as_deref().map(|call| is_wanted(cell, call, self.began, began_late)) {
             if let Some(error) = error {
                 self.call = call;
@@ -149,6 +155,9 @@ impl RunningJob {
             }
             let _entered = call.as_ref().and_then(|call| call.span.as_deref()).map(Span::enter);
             self.begin(cell, method, measured);
+        }
+        if queued.is_some() {
+            self.record.get_or_insert_default().queued = queued;
         }
         if let Some(call) = call {
             if began_late && call.may_be_shed {
@@ -269,6 +278,12 @@ impl RunningJob {
         run: &mut dyn FnMut() -> Poll<()>,
     ) -> Result<Poll<()>, PanicText> {
         let is_measured = self.record.as_ref().is_some_and(|record| record.measured.is_some());
+        // Such a method may block for long.
+        let may_take_long = self.record.as_ref().is_some_and(|record| record.measured == Some(Measured::Always));
+        if may_take_long {
+            let is_running = true;
+            self.set_running(&cell.system, is_running);
+        }
         let started = if is_measured { Some(now()) } else { None };
         ErrorType::set_latest(None);
         let polled = self.surround(&cell.system, Some(cell), run);
@@ -276,6 +291,10 @@ impl RunningJob {
             let elapsed = now().saturating_duration_since(started);
             cell.measured(method, elapsed);
             record.time = if let Ok(Poll::Pending) = polled { JobTime::Since(started) } else { JobTime::Took(elapsed) };
+        }
+        if may_take_long {
+            let is_running = false;
+            self.set_running(&cell.system, is_running);
         }
         polled
     }
@@ -484,17 +503,17 @@ impl RunningJob {
         record.time = JobTime::Since(since);
         if !record.has_waited {
             record.has_waited = true;
-            let is_waiting = true;
-            self.set_waiting(system, is_waiting);
+            let is_running = true;
+            self.set_running(system, is_running);
         }
         since
     }
 
-    /// Adds the method to the statistics' count of waiting calls, or takes it off.
+    /// Adds the method to the statistics' count of running calls, or takes it off.
     #[inline]
-    fn set_waiting(&self, system: &impl ActorSystem, is_waiting: bool) {
+    fn set_running(&self, system: &impl ActorSystem, is_running: bool) {
         if let Some((method, statistics)) = self.frame.method.zip(system.statistics()) {
-            statistics.set_waiting(method, is_waiting);
+            statistics.set_running(method, is_running);
         }
     }
 
@@ -511,11 +530,13 @@ impl RunningJob {
             cell.mailbox.end_long(number);
         }
         if record.has_waited {
-            let is_waiting = false;
-            self.set_waiting(&cell.system, is_waiting);
+            let is_running = false;
+            self.set_running(&cell.system, is_running);
         }
-        let (Some(method), Some(measured)) = (self.frame.method, record.measured) else { return };
+        let measured = if record.queued.is_some() { Some(Measured::Always) } else { record.measured };
+        let (Some(method), Some(measured)) = (self.frame.method, measured) else { return };
         let elapsed = match record.time {
+            JobTime::Unknown if record.queued.is_some() => Duration::ZERO,
             JobTime::Unknown => return,
             JobTime::Since(since) => now().saturating_duration_since(since),
             JobTime::Took(elapsed) => elapsed,
@@ -527,7 +548,7 @@ impl RunningJob {
             }
         }
         if let Some(statistics) = cell.system.statistics() {
-            statistics.method_took(method, elapsed, measured);
+            statistics.method_took(method, record.queued.unwrap_or_default() + elapsed, measured);
         }
     }
 
@@ -554,6 +575,16 @@ impl RunningJob {
 #[inline(always)]
 pub(super) fn note_running(system: &impl ActorSystem, method: Option<&'static MethodInfo>) -> Option<Calling> {
     system.statistics()?.note_running(method?)
+}
+
+/// Returns for how long a call has waited since it reached its actor's system, unless that is short or not known.
+#[inline]
+fn queue_time(call: &CallParts, now: Instant) -> Option<Duration> {
+    let waited = match call.arrived() {
+        Some(arrived) => now.saturating_duration_since(arrived),
+        None => call.header.timeout.saturating_sub(call.header.deadline?.saturating_duration_since(now)),
+    };
+    if waited >= WAIT_MIN { Some(waited) } else { None }
 }
 
 /// Checks that the call still has to run. The error says why not; it is `None` if the caller has given up.

@@ -19,16 +19,14 @@ use super::{
     spare,
 };
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Callable, Context, DistributedActor, ErrorType, ExitReason, IdOf, Local, Method,
-    MethodInfo, Terminated, ThrownOf,
+    ActorSystem, BoxFuture, CallScope, Callable, Context, DistributedActor, ExitReason, IdOf, Local, Method,
+    MethodInfo, OwnError, Terminated,
     call::{
         enqueue::WhenFull,
         frame::MethodKind,
         result_to::{Receiver, drop_result},
     },
-    system::{
-        Message, MethodKinds, Open, SharedContext, any_result::BegunMethod, error_text::failure_with, method::kind_of,
-    },
+    system::{Message, MethodKinds, Open, SharedContext, any_result::BegunMethod, method::kind_of},
 };
 
 impl<A: DistributedActor> TypedActor<A> {
@@ -205,21 +203,16 @@ impl<A: DistributedActor> Open<A> for RunMessage<'_, A> {
         if const { !M::CAN_WAIT }
             && let Some(Err(error)) = &now_or_never(M::invoke(self.0, self.1, args))
         {
-            report_error(&self.1.me.0, M::INFO, error, ErrorType::own::<ThrownOf<M, A>>());
+            report_error(&self.1.me.0, M::INFO, OwnError::of(error));
         }
     }
 }
 
 /// Reports a message whose `fn` has returned an error. Such a method has no frame that could do that.
 #[cold]
-fn report_error<S: ActorSystem>(
-    cell: &Weak<ActorCell<S>>,
-    method: &'static MethodInfo,
-    error: &dyn Any,
-    class: ErrorType,
-) {
+fn report_error<S: ActorSystem>(cell: &Weak<ActorCell<S>>, method: &'static MethodInfo, error: OwnError<'_>) {
     if let Some(cell) = cell.upgrade() {
-        cell.dead_letter(Some(method), failure_with(method, error, class));
+        cell.dead_letter(Some(method), error.to_failure(method));
     }
 }
 

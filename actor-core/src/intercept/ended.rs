@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{Outcome, SystemError};
+use crate::{Code, Outcome, SystemError};
 
 /// How a call has ended: the result of [`Intercepted::run`](super::intercepted::Intercepted::run).
 ///
@@ -16,8 +16,8 @@ pub struct Ended(pub(super) End);
 pub(super) enum End {
     /// The method has returned a value, or a one-way message was handed over.
     Returned,
-    /// The method has returned an error of the type with this name.
-    Threw(&'static str),
+    /// The method has returned an error of the type with this name, and with this code.
+    Threw(&'static str, Code),
     /// The system has failed the call, or an interceptor has rejected it.
     Failed(Arc<SystemError>),
 }
@@ -39,8 +39,20 @@ impl Ended {
     pub fn error_type(&self) -> Option<&'static str> {
         match &self.0 {
             End::Returned => None,
-            End::Threw(name) => Some(name),
+            End::Threw(name, _) => Some(name),
             End::Failed(error) => Some(error.variant_name()),
+        }
+    }
+
+    /// Returns the code of the call's error, or `None` if it has succeeded.
+    ///
+    /// The method's own error states its code by [`Coded`](crate::Coded). A call that returns a stream ends before that stream.
+    #[must_use]
+    pub fn code(&self) -> Option<Code> {
+        match &self.0 {
+            End::Returned => None,
+            End::Threw(_, code) => Some(*code),
+            End::Failed(error) => Some(error.code()),
         }
     }
 }

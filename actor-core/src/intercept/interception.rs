@@ -13,7 +13,7 @@ use super::{
     run::Run,
     state::{Shared, Stage, State, Waking, end, wake_others},
 };
-use crate::{ActorId, Header, MethodInfo, MethodTypes, SystemError};
+use crate::{ActorId, Code, Header, MethodInfo, MethodTypes, SystemError};
 
 /// What interceptors cannot change of a call.
 pub struct InterceptedCall {
@@ -259,8 +259,14 @@ impl Attempt {
 }
 
 impl Observer {
-    /// Reports that the method has returned: a value, or its own error if `is_thrown`.
-    pub fn replied(self, is_thrown: bool) {
+    /// Returns what interceptors cannot change of the call.
+    #[must_use]
+    pub fn call(&self) -> &InterceptedCall {
+        &self.0.call
+    }
+
+    /// Reports that the method has returned: a value, or its own error with the code `thrown`.
+    pub fn replied(self, thrown: Option<Code>) {
         let call = &self.0.call;
         let state = self.0.state();
         // An attempt that was abandoned has had its end.
@@ -268,7 +274,7 @@ impl Observer {
             return;
         }
         let error_name = || call.types.map_or("_OTHER", MethodTypes::error_name);
-        let reported = if is_thrown { End::Threw(error_name()) } else { End::Returned };
+        let reported = thrown.map_or(End::Returned, |code| End::Threw(error_name(), code));
         end(state, reported, if call.is_served() { Waking::All } else { Waking::AfterPoll });
     }
 

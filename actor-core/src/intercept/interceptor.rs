@@ -17,7 +17,8 @@ use crate::{ActorRef, ActorSystem, BoxFuture, Callable, Header, call::target::Re
 /// For a one-way message without a timeout, that happens after a minute as the first in its queue.
 ///
 /// An interceptor cannot make a call run twice, unless its method is `idempotent`. Once the method may have run, the caller
-/// gets that result, whatever the interceptor returns. A panic before that fails the call with `Unauthorized`.
+/// gets that result, whatever the interceptor returns. A panic before that is a fault of the server: the call fails with
+/// `Service`, and has not run.
 ///
 #[doc = include_str!("../examples/interceptor.md")]
 #[diagnostic::on_unimplemented(

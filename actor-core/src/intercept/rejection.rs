@@ -13,12 +13,24 @@ use crate::SystemError;
 pub struct Rejection(pub(super) Arc<SystemError>);
 
 impl Rejection {
-    /// Refuses a caller that has no right to make the call. The caller reads `why`.
+    /// Refuses a caller whose credential is missing or not valid. The caller reads `why`.
     ///
-    /// The call fails with [`SystemError::Unauthorized`]. A gateway answers with 403, or `PERMISSION_DENIED`.
+    /// The call fails with [`SystemError::Unauthorized`], whose [code](SystemError::code) is `Unauthenticated`. A gateway answers
+    /// with 401, so that its client renews its token.
+    #[doc(alias = "unauthenticated")]
     #[must_use]
     pub fn unauthorized(why: impl fmt::Display) -> Self {
-        Self(Arc::new(SystemError::Unauthorized { why: why.to_string().into() }))
+        Self(Arc::new(forms::unauthenticated(&why.to_string())))
+    }
+
+    /// Refuses a caller that is known, but has no right to make the call. The caller reads `why`.
+    ///
+    /// The call fails with [`SystemError::Unauthorized`], whose [code](SystemError::code) is `PermissionDenied`. A gateway answers
+    /// with 403.
+    #[doc(alias = "permission_denied")]
+    #[must_use]
+    pub fn forbidden(why: impl fmt::Display) -> Self {
+        Self(Arc::new(forms::forbidden(&why.to_string())))
     }
 
     /// Refuses a caller that has exceeded its rate, and may call again after `pause`.
@@ -33,7 +45,7 @@ impl Rejection {
     /// Refuses a call that this server cannot take now, for example because its store of tokens is down. The caller reads `why`.
     ///
     /// The call fails with [`SystemError::Overloaded`], and replicas try another server. A gateway answers with 503, or
-    /// `RESOURCE_EXHAUSTED`.
+    /// `UNAVAILABLE`.
     #[must_use]
     pub fn overloaded(why: impl fmt::Display) -> Self {
         Self(Arc::new(SystemError::Overloaded { what: why.to_string().into() }))

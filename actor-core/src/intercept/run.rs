@@ -7,7 +7,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_wire::{drop_safely, wake};
+use actor_wire::{drop_safely, forms, wake};
 
 use super::{
     ended::End,
@@ -145,7 +145,7 @@ impl Phase {
                 Some(error) => Err(error),
                 None => return Poll::Pending,
             },
-            Err(_) => Err(unauthorized("an interceptor has panicked")),
+            Err(_) => Err(broken(shared, "an interceptor has panicked")),
         };
         drop_safely(mem::replace(self, Self::Over));
         // Declared first, and so dropped without the lock, because it may hold the user's values.
@@ -202,7 +202,7 @@ fn note_wait(shared: &Shared, position: usize) -> Option<Arc<SystemError>> {
 fn settle(shared: &Shared, state: MutexGuard<'_, State>, ends: u32, returned: Result<(), Arc<SystemError>>) -> End {
     let error = match returned {
         Ok(()) if state.record.ends() > ends => return state.record.result_since(ends),
-        Ok(()) => unauthorized("an interceptor has returned the end of another `run`"),
+        Ok(()) => broken(shared, "an interceptor has returned the end of another `run`"),
         Err(error) => error,
     };
     shared.fail(state, error);
@@ -234,6 +234,6 @@ fn stop_waiting(shared: &Shared, awaited: u32) {
 }
 
 #[cold]
-fn unauthorized(why: &str) -> Arc<SystemError> {
-    Arc::new(SystemError::Unauthorized { why: why.into() })
+fn broken(shared: &Shared, why: &str) -> Arc<SystemError> {
+    Arc::new(forms::broken_interceptor(shared.call.method.name(), why))
 }

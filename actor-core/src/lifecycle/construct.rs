@@ -1,7 +1,13 @@
 //! Runs constructors, for callers on this node or another one.
 
-use std::any::TypeId;
-use std::{any::Any, fmt, future::poll_fn, mem, sync::Arc, time::Duration};
+use std::{
+    any::{Any, TypeId},
+    fmt,
+    future::poll_fn,
+    mem,
+    sync::Arc,
+    time::Duration,
+};
 
 use actor_wire::{OnDrop, after, decode_arguments, now, now_or_never};
 

@@ -1,16 +1,20 @@
 //! The failures of methods, by type of error.
 
-use std::{any::type_name, cell::Cell, collections::BTreeMap, sync::Mutex};
+use std::{cell::Cell, collections::BTreeMap, sync::Mutex};
 
-use actor_wire::{lock, system_error};
+use actor_wire::lock;
+use bytes::Bytes;
 
 use super::latency::{CallSide, LATENCY_BUCKETS, bucket_of};
-use crate::{CallError, MethodInfo, Outcome, SystemError, SystemFailure};
+use crate::{Code, DecodeContext, MethodInfo, MethodTypes, Outcome, OwnError, SystemError};
 
-/// The class of a call's error, which OpenTelemetry calls `error.type`.
+/// The class of a call's error: its name, which OpenTelemetry calls `error.type`, and its code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ErrorType {
     name: &'static str,
+    code: Code,
+    /// `true` if the method's error implements `Coded`.
+    is_code_stated: bool,
     is_own: bool,
     may_have_run: bool,
 }
@@ -22,24 +26,40 @@ thread_local! {
 }
 
 impl ErrorType {
-    /// Returns the class of a method's own error.
+    /// Returns the class of an error that `method` has returned. `name` is that of its type.
+    #[doc(hidden)]
     #[must_use]
-    pub fn own<E>() -> Self {
-        Self { name: type_name::<E>(), is_own: true, may_have_run: true }
+    pub fn own(name: &'static str, method: &MethodInfo, stated_code: Option<Code>) -> Self {
+        let rules = method.error_rules();
+        // An error that cannot be encoded changes its type on its way, and has to keep its class.
+        let name = rules.name.map_or(name, |declared| declared());
+        let code = stated_code.unwrap_or(rules.default_code);
+        Self { name, code, is_code_stated: stated_code.is_some(), is_own: true, may_have_run: true }
     }
 
-    /// Returns the class of a call's error.
-    pub fn of_call<E, F: SystemFailure>(error: &CallError<E, F>) -> Self {
-        match error {
-            CallError::Actor(_) => Self::own::<E>(),
-            CallError::System(error) => Self::of(&system_error(error)),
+    /// Returns the class of the encoded error that `method` has returned.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_encoded(method: &MethodInfo, types: Option<MethodTypes>, body: &Bytes, context: &DecodeContext) -> Self {
+        let name = types.map_or("_OTHER", MethodTypes::error_name);
+        match types.and_then(|types| types.error_for_code(body, context)) {
+            Some(error) => OwnError { value: &*error, name }.class(method),
+            None => Self::own(name, method, None),
         }
+    }
+
+    /// Returns the class of an error that has ended a stream.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_stream(name: &'static str, code: Code) -> Self {
+        Self { name, code, is_code_stated: true, is_own: true, may_have_run: true }
     }
 
     /// Returns the class of an error of the system.
     #[must_use]
     pub fn of(error: &SystemError) -> Self {
-        Self { name: error.variant_name(), is_own: false, may_have_run: error.outcome() != Outcome::NotExecuted }
+        let may_have_run = error.outcome() != Outcome::NotExecuted;
+        Self { name: error.variant_name(), code: error.code(), is_code_stated: false, is_own: false, may_have_run }
     }
 
     /// Returns this class for a call of which the system knows whether its method has begun. An outcome does not always show that.
@@ -51,13 +71,27 @@ impl ErrorType {
 
     /// Returns OpenTelemetry's class for errors of which nothing more is known.
     pub(super) fn other(is_own: bool) -> Self {
-        Self { name: "_OTHER", is_own, may_have_run: true }
+        let code = if is_own { Code::FailedPrecondition } else { Code::Unknown };
+        Self { name: "_OTHER", code, is_code_stated: false, is_own, may_have_run: true }
     }
 
     /// Returns the name of the method's error type, or of the variant of [`SystemError`].
     #[must_use]
     pub fn name(self) -> &'static str {
         self.name
+    }
+
+    /// Returns the error's code.
+    #[must_use]
+    pub fn code(self) -> Code {
+        self.code
+    }
+
+    /// Returns the code if the method's error states it, by `Coded`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stated_code(self) -> Option<Code> {
+        if self.is_code_stated { Some(self.code) } else { None }
     }
 
     /// Returns `true` for an error that the method has returned.
@@ -82,9 +116,12 @@ impl ErrorType {
 #[derive(Default)]
 pub(super) struct Errors(Mutex<ErrorSums>);
 
-/// By the method's name, the side and the error's name.
-pub(super) type ErrorSums = BTreeMap<(&'static str, CallSide, &'static str), ErrorSum>;
+pub(super) type ErrorSums = BTreeMap<ErrorKey, ErrorSum>;
 
+/// The method's name, the side, and the error's name and code.
+type ErrorKey = (&'static str, CallSide, &'static str, Code);
+
+#[derive(Default)]
 pub(super) struct ErrorSum {
     pub(super) is_own: bool,
     pub(super) calls: u64,
@@ -93,13 +130,16 @@ pub(super) struct ErrorSum {
     /// The latencies of those that were measured.
     pub(super) measured: [u64; LATENCY_BUCKETS],
     pub(super) nanos: u64,
+    /// For how long calls have waited that were refused in the end.
+    pub(super) waited: [u64; LATENCY_BUCKETS],
+    pub(super) waited_nanos: u64,
 }
 
 impl Errors {
     /// Counts a failed call. At the callee it also counts as a run, unless the error shows that the method has not run.
     pub(super) fn count(&self, method: &'static MethodInfo, side: CallSide, error: ErrorType) {
         let mut sums = lock(&self.0);
-        let sum = ErrorSum::within(&mut sums, (method.name(), side, error.name), error.is_own);
+        let sum = ErrorSum::within(&mut sums, (method.name(), side, error.name, error.code), error.is_own);
         sum.calls += 1;
         if side == CallSide::Callee && error.may_have_run {
             sum.runs += 1;
@@ -109,9 +149,17 @@ impl Errors {
     /// Records the latency of a failed call. The call itself is counted by `count`.
     pub(super) fn took(&self, method: &'static MethodInfo, side: CallSide, error: ErrorType, nanos: u64) {
         let mut sums = lock(&self.0);
-        let sum = ErrorSum::within(&mut sums, (method.name(), side, error.name), error.is_own);
+        let sum = ErrorSum::within(&mut sums, (method.name(), side, error.name, error.code), error.is_own);
         sum.measured[bucket_of(nanos)] += 1;
         sum.nanos = sum.nanos.wrapping_add(nanos);
+    }
+
+    /// Records for how long a call has waited whose method has not begun. The call itself is counted by `count`.
+    pub(super) fn waited(&self, method: &'static MethodInfo, error: ErrorType, nanos: u64) {
+        let mut sums = lock(&self.0);
+        let sum = ErrorSum::within(&mut sums, (method.name(), CallSide::Callee, error.name, error.code), error.is_own);
+        sum.waited[bucket_of(nanos)] += 1;
+        sum.waited_nanos = sum.waited_nanos.wrapping_add(nanos);
     }
 
     pub(super) fn add_to(&self, sums: &mut ErrorSums) {
@@ -123,13 +171,17 @@ impl Errors {
                 *bucket += count;
             }
             sum.nanos = sum.nanos.wrapping_add(more.nanos);
+            for (bucket, count) in sum.waited.iter_mut().zip(more.waited) {
+                *bucket += count;
+            }
+            sum.waited_nanos = sum.waited_nanos.wrapping_add(more.waited_nanos);
         }
     }
 }
 
 impl ErrorSum {
     /// Returns the sum for `key`, and adds an empty one if there is none.
-    fn within<'a>(sums: &'a mut ErrorSums, key: (&'static str, CallSide, &'static str), is_own: bool) -> &'a mut Self {
-        sums.entry(key).or_insert_with(|| Self { is_own, calls: 0, runs: 0, measured: [0; LATENCY_BUCKETS], nanos: 0 })
+    fn within<'a>(sums: &'a mut ErrorSums, key: ErrorKey, is_own: bool) -> &'a mut Self {
+        sums.entry(key).or_insert_with(|| Self { is_own, ..Self::default() })
     }
 }

@@ -37,11 +37,16 @@ use self::{
     table::{CounterTable, MethodCounters},
     thread::THREADS_MAX,
 };
-use crate::{ExitReason, MethodInfo, NodeId, SystemError, call::abandoned::AbandonedCalls, cell::overload::Overloads};
+use crate::{
+    ExitReason, LogLimit, MethodInfo, NodeId, OneLine, SystemError, call::abandoned::AbandonedCalls,
+    cell::overload::Overloads,
+};
 use actor_wire::{IN_PAGE, Instant, lock, now, try_lock};
 
 /// How long errors of methods are recorded after a tool has asked for them.
 const WATCHED_TIME: Duration = Duration::from_secs(60);
+/// How many faults of different methods or codes get a line in the log in each minute.
+const FAULT_LINES_MAX: usize = 256;
 
 /// Counts the calls of an actor system, and remembers its latest failures.
 ///
@@ -55,6 +60,7 @@ pub struct Statistics {
     reported: Reported,
     exits: Recent<ExitEvent>,
     failures: Recent<FailureEvent>,
+    fault_lines: LogLimit,
     /// The ids of actors that have failed or could not start, each with the error for its callers.
     explained_ends: Recent<(String, SystemError)>,
     /// By type, how many actors have failed.
@@ -146,17 +152,17 @@ impl Statistics {
         self.table().errors.took(method, side, error, nanos(time));
     }
 
-    /// Notes that a running method has begun to wait for something, or that such a method has ended.
+    /// Notes that a running method may take long, because it waits or is timed, or that such a method has ended.
     #[inline]
-    pub(crate) fn set_waiting(&self, method: &'static MethodInfo, is_waiting: bool) {
+    pub(crate) fn set_running(&self, method: &'static MethodInfo, is_running: bool) {
         let (entry, is_own) = self.entry(method, CallSide::Callee);
-        entry.set_waiting(is_waiting, is_own);
+        entry.set_running(is_running, is_own);
     }
 
     /// Counts a failed call. `error` is called only if the error is to be recorded.
     ///
-    /// At most 100 errors are recorded in a second. Errors of methods are part of their normal work, and are recorded
-    /// only while a tool [watches](Self::watch).
+    /// At most 100 errors are recorded in a second. Errors of methods that are no faults are part of their normal work, and
+    /// are recorded only while a tool [watches](Self::watch).
     pub fn failed<I: Shown>(
         &self,
         method: &'static MethodInfo,
@@ -183,10 +189,74 @@ impl Statistics {
         // In this order, a reader never sees more failures than calls.
         self.table().errors.count(method, side, error_type);
         entry.fail(is_own);
-        if !error_type.is_own() || self.is_watched() {
+        if !error_type.is_own() || error_type.code().is_fault() || self.is_watched() {
             let one_way = false;
             self.note_failure(actor, method.name(), one_way, error);
         }
+    }
+
+    /// Counts an error that a method has returned. The callee logs a fault. `text` returns the error's text and causes.
+    #[doc(hidden)]
+    pub fn threw<I: Shown>(
+        &self,
+        method: &'static MethodInfo,
+        side: CallSide,
+        actor: &I,
+        class: ErrorType,
+        text: &dyn Fn() -> String,
+    ) {
+        self.count_error(method, side, actor, class, text);
+        if side == CallSide::Callee {
+            self.log_fault(method, actor, class, text);
+        }
+    }
+
+    /// Counts an error that a method has returned, and does not log it.
+    #[doc(hidden)]
+    pub fn count_error<I: Shown>(
+        &self,
+        method: &'static MethodInfo,
+        side: CallSide,
+        actor: &I,
+        class: ErrorType,
+        text: &dyn Fn() -> String,
+    ) {
+        // The page of the console tells faults from other errors by these words.
+        let describe = || match class.code() {
+            code if code.is_fault() => format!("{code}: {}", OneLine(text())),
+            code => format!("an error of type {} ({code})", class.name()),
+        };
+        self.failed_with(method, side, actor, class, &describe);
+    }
+
+    /// Writes a warning if a method's error is a fault, once a minute for each method and code.
+    pub(crate) fn log_fault(
+        &self,
+        method: &MethodInfo,
+        actor: &dyn fmt::Display,
+        class: ErrorType,
+        text: &dyn Fn() -> String,
+    ) {
+        let code = class.code();
+        if code.is_fault()
+            && let Some(line) = self.fault_lines.admit_among(FAULT_LINES_MAX, (method.name(), code))
+        {
+            tracing::warn!(
+                target: "distributed_actor",
+                method = method.name(),
+                %actor,
+                %code,
+                error = %OneLine(text()),
+                skipped = line.skipped,
+                "a method has failed"
+            );
+        }
+    }
+
+    /// Records for how long a call has waited before it was refused. It has to be counted as [failed](Self::failed_with), too.
+    #[doc(hidden)]
+    pub fn refused_after(&self, method: &'static MethodInfo, error: ErrorType, time: Duration) {
+        self.table().errors.waited(method, error, nanos(time));
     }
 
     /// Records a failed call or message without counting it.
@@ -266,12 +336,12 @@ impl Statistics {
         until > 0 && now().saturating_duration_since(self.begun) < Duration::from_millis(until)
     }
 
-    /// Adds up the calls of each method, including those that were refused.
+    /// Adds up the calls of each method, including those that were refused. A call that is known to be running is left out.
     #[must_use]
     pub fn methods(&self) -> Vec<MethodTotals> {
         let (sums, errors) = self.sums();
         let mut totals: BTreeMap<_, _> = sums.into_iter().map(|(key, sum)| (key, sum.complete())).collect();
-        for ((method, side, _), sum) in errors {
+        for ((method, side, ..), sum) in errors {
             // A callee counts a call when its method begins, which that of a refused call never does.
             if side == CallSide::Callee
                 && let Some(totals) = totals.get_mut(&(method, side))
@@ -288,7 +358,7 @@ impl Statistics {
     #[must_use]
     pub fn durations(&self) -> Vec<DurationTotals> {
         let (sums, errors) = self.sums();
-        self.reported.update(sums.into_values().map(|sum| sum.ended().complete()).collect(), &errors)
+        self.reported.update(sums.into_values().map(table::Sum::complete).collect(), &errors)
     }
 
     /// Adds up the counters and the errors of all threads.
@@ -415,6 +485,7 @@ impl Default for Statistics {
             reported: Reported::default(),
             exits: Recent::default(),
             failures: Recent::default(),
+            fault_lines: LogLimit::new(),
             explained_ends: Recent::default(),
             failed_actors: Mutex::default(),
             recording: AtomicU64::new(0),

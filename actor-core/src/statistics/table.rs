@@ -17,6 +17,8 @@ use crate::MethodInfo;
 
 /// The number of entries in a table.
 const ENTRIES: usize = 64;
+/// A call that takes this long says nothing about those that were not measured.
+const SLOW_NANOS: u64 = 1_000_000;
 
 /// Counters by method. A method whose place is taken by another one has an entry in the next table, at another place.
 ///
@@ -36,8 +38,8 @@ pub(super) struct MethodCounters {
     key: AtomicU64,
     calls: AtomicU64,
     failures: AtomicU64,
-    /// The calls that wait for something. One may end on another thread, so only the sum of all threads has a meaning.
-    waiting: AtomicU64,
+    /// The running calls that may take long. One may end on another thread, so only the sum of all threads has a meaning.
+    running: AtomicU64,
     method: OnceLock<&'static MethodInfo>,
     latencies: OnceLock<Box<Latencies>>,
 }
@@ -66,6 +68,8 @@ pub struct MethodTotals {
     pub side: CallSide,
     /// The number of calls that have ended or were refused, and of short ones that have begun.
     pub calls: u64,
+    /// The number of calls that are running, without the short ones.
+    pub running: u64,
     /// The number of calls that have failed.
     pub failures: u64,
     /// The number of calls in each latency bucket: see [`LATENCY_BOUNDS`](crate::LATENCY_BOUNDS). Their sum is `calls`. Short calls are only
@@ -81,7 +85,7 @@ pub(super) struct Sum {
     side: CallSide,
     calls: u64,
     failures: u64,
-    waiting: u64,
+    running: u64,
     always: Spread,
     samples: Spread,
 }
@@ -146,7 +150,7 @@ impl CounterTable {
             let sum = sums.entry((method.name(), side)).or_insert_with(|| Sum::new(method, side));
             sum.calls += entry.calls.load(Relaxed);
             sum.failures += entry.failures.load(Relaxed);
-            sum.waiting = sum.waiting.wrapping_add(entry.waiting.load(Relaxed));
+            sum.running = sum.running.wrapping_add(entry.running.load(Relaxed));
             if let Some(latencies) = entry.latencies.get() {
                 latencies.always.add_to(&mut sum.always);
                 latencies.samples.add_to(&mut sum.samples);
@@ -180,10 +184,10 @@ impl MethodCounters {
         add(&self.failures, 1, is_own);
     }
 
-    /// Counts a call that begins to wait, or takes one off that has stopped waiting.
+    /// Counts a call that may take long, or takes one off that has ended.
     #[inline]
-    pub(super) fn set_waiting(&self, is_waiting: bool, is_own: bool) {
-        add(&self.waiting, if is_waiting { 1 } else { 1_u64.wrapping_neg() }, is_own);
+    pub(super) fn set_running(&self, is_running: bool, is_own: bool) {
+        add(&self.running, if is_running { 1 } else { 1_u64.wrapping_neg() }, is_own);
     }
 
     /// Records the latency of a call. Samples are kept apart, because they also stand for the calls that were not
@@ -223,25 +227,23 @@ impl Buckets {
 
 impl Sum {
     fn new(method: &'static MethodInfo, side: CallSide) -> Self {
-        Self { method, side, calls: 0, failures: 0, waiting: 0, always: Spread::default(), samples: Spread::default() }
+        Self { method, side, calls: 0, failures: 0, running: 0, always: Spread::default(), samples: Spread::default() }
     }
 
-    /// Leaves out the calls that have not ended.
-    pub(super) fn ended(self) -> Self {
-        // The threads' counters are read one after the other. If a call's end was read and its beginning was not,
-        // `waiting` may have wrapped below zero.
-        Self { calls: self.calls.checked_sub(self.waiting).unwrap_or(self.calls), ..self }
-    }
-
-    /// Spreads the calls that were not measured over the buckets, like the samples.
+    /// Leaves out the running calls, and spreads those that were not measured over the buckets, like the samples.
     pub(super) fn complete(self) -> MethodTotals {
-        let Self { method, side, calls, failures, always, samples, .. } = self;
+        let Self { method, side, calls, failures, running, always, samples } = self;
+        // The threads' counters are read one after the other. If a call's end was read and its beginning was not,
+        // `running` may have wrapped below zero.
+        let running = if running <= calls { running } else { 0 };
+        let calls = calls - running;
         let measured: u64 = always.counts.iter().sum();
         // A call may have been measured and not counted yet.
         let calls = calls.max(measured);
         let others = calls - measured;
-        // If there are no samples, the calls are like those that were measured, or else short.
-        let mut like = if samples.counts.iter().any(|count| *count > 0) { &samples } else { &always };
+        // If there are no samples, the calls are like those that were measured, unless some of those were slow.
+        let has_slow = always.counts[bucket_of(SLOW_NANOS)..].iter().any(|count| *count > 0);
+        let mut like = if has_slow || samples.counts.iter().any(|count| *count > 0) { &samples } else { &always };
         let mut short = Spread::default();
         if like.counts.iter().all(|count| *count == 0) {
             short.counts[0] = 1;
@@ -260,6 +262,6 @@ impl Sum {
         }
         let mean = like.nanos as f64 / all as f64;
         let seconds = (always.nanos as f64 + mean * others as f64) / 1e9;
-        MethodTotals { method, side, calls, failures, latencies, seconds }
+        MethodTotals { method, side, calls, running, failures, latencies, seconds }
     }
 }

@@ -1,23 +1,21 @@
 //! The result of a method, for code that does not know its type.
 
 use std::{
-    any::Any,
+    any::{Any, type_name},
     pin::Pin,
     task::{Context, Poll},
 };
 
 use bytes::Bytes;
 
-use crate::{ActorSystem, CallError, CodecError, DecodeContext, ErrorType, Reply};
+use crate::{ActorSystem, CallError, CodecError, DecodeContext, OwnError, Reply};
 
 /// A place for the value or the own error of a method. These few functions are all that is compiled for each type of
 /// result.
 #[doc(hidden)]
 pub trait AnyResult<S: ActorSystem>: Any + Send {
-    /// Returns the class of the method's own error, if that is the result.
-    fn thrown(&self) -> Option<ErrorType>;
     /// Returns the method's own error, if that is the result.
-    fn error(&self) -> Option<&dyn Any>;
+    fn thrown(&self) -> Option<OwnError<'_>>;
     /// Moves the result to `handler`.
     fn answer(&mut self, handler: S::ResultHandler);
     /// Decodes the value, or else the method's own error.
@@ -46,12 +44,9 @@ impl<R: Reply<S::Requirement>, S: ActorSystem> ResultSlot<R, S> {
 
 impl<R: Reply<S::Requirement>, S: ActorSystem> AnyResult<S> for ResultSlot<R, S> {
     #[inline]
-    fn thrown(&self) -> Option<ErrorType> {
-        if let Some(Err(_)) = self.0 { Some(ErrorType::own::<R::Error>()) } else { None }
-    }
-
-    fn error(&self) -> Option<&dyn Any> {
-        if let Some(Err(error)) = &self.0 { Some(error) } else { None }
+    fn thrown(&self) -> Option<OwnError<'_>> {
+        // Not `OwnError::of`, which would be compiled for each type.
+        if let Some(Err(value)) = &self.0 { Some(OwnError { value, name: type_name::<R::Error>() }) } else { None }
     }
 
     #[inline]

@@ -8,13 +8,14 @@
 
 use std::{error::Error, fmt::Display, io, marker::PhantomData};
 
-use actor_wire::{as_returned, system_error};
+use actor_wire::{as_returned, returned_code, system_error};
 use bytes::Bytes;
 
 use super::assertions::Carried;
 use crate::{
-    As, CallError, Codec, CodecError, Constructed, DecodeContext, Delegated, DistributedActor, IdOf, InvocationEncoder,
-    Never, Outcome, Reply, ResultHandler, Schema, SystemFailure, TextError, call::delegated::ReplySource,
+    As, CallError, Codec, CodecError, Coded, Constructed, DecodeContext, Delegated, DistributedActor, IdOf,
+    InvocationEncoder, Never, Outcome, Reply, ResultHandler, Schema, SystemFailure, TextError,
+    call::delegated::ReplySource,
 };
 
 /// The error travels as it is, or there is none.
@@ -37,6 +38,10 @@ const NESTED_NEVER: u8 = 7;
 const NESTED_IO: u8 = 8;
 /// A `CallError` of a type that holds any error.
 const NESTED_WRAPPER: u8 = 9;
+/// A type that implements `Error` and `Coded`, and cannot be encoded.
+const CODED_ERROR: u8 = 10;
+/// A type that implements only `Display` and `Coded`.
+const CODED_DISPLAY: u8 = 11;
 
 /// Returns the form of the error of the return type `$result`, under the requirement `$requirement`.
 ///
@@ -57,7 +62,9 @@ macro_rules! __error_form {
             __Forms::IO,
             __Forms::WRAPPER,
             if $may_replace { __Forms::BOXED } else { ::core::option::Option::None },
+            if $may_replace { __Forms::CODED_ERROR } else { ::core::option::Option::None },
             if $may_replace { __Forms::ERROR } else { ::core::option::Option::None },
+            if $may_replace { __Forms::CODED_DISPLAY } else { ::core::option::Option::None },
             if $may_replace { __Forms::DISPLAY } else { ::core::option::Option::None },
         ])
     }};
@@ -167,7 +174,7 @@ macro_rules! forms {
     };
 }
 
-forms!(IO WRAPPER BOXED ERROR DISPLAY NESTED NESTED_NEVER NESTED_IO NESTED_WRAPPER);
+forms!(IO WRAPPER BOXED ERROR DISPLAY CODED_ERROR CODED_DISPLAY NESTED NESTED_NEVER NESTED_IO NESTED_WRAPPER);
 
 impl<Q, R> NoForm for Forms<Q, R> {}
 
@@ -222,8 +229,8 @@ impl<E: AsRef<dyn Error + Send + Sync> + From<TextError> + Send + 'static> Error
 
 /// Implements a form in which the caller gets a [`TextError`].
 macro_rules! replaced {
-    ($form:ident: <$($parameter:ident: $bound:ident)?> $error:ty, $convert:expr) => {
-        impl<$($parameter: $bound + 'static)?> ErrorForm<$form> for $error {
+    ($form:ident: <$($parameter:ident: $($bound:ident)*)?> $error:ty, $convert:expr) => {
+        impl<$($parameter: $($bound +)* 'static)?> ErrorForm<$form> for $error {
             type Received = TextError;
             type Sent = TextError;
 
@@ -245,6 +252,8 @@ macro_rules! replaced {
 replaced!(BOXED: <> Box<dyn Error>, |error: Self| TextError::of(&*error));
 replaced!(ERROR: <E: Error> E, |error| TextError::of(&error));
 replaced!(DISPLAY: <E: Display> E, TextError::new);
+replaced!(CODED_ERROR: <E: Error Coded> E, |error| TextError::of(&error).with_code(returned_code(&error)));
+replaced!(CODED_DISPLAY: <E: Display Coded> E, |error| TextError::new(&error).with_code(returned_code(&error)));
 
 impl<E: Send + 'static, F: SystemFailure> ErrorForm<NESTED> for CallError<E, F> {
     type Received = Self;
@@ -377,7 +386,7 @@ macro_rules! converted {
     )*};
 }
 
-converted!(IO WRAPPER BOXED ERROR DISPLAY NESTED NESTED_NEVER NESTED_IO NESTED_WRAPPER);
+converted!(IO WRAPPER BOXED ERROR DISPLAY CODED_ERROR CODED_DISPLAY NESTED NESTED_NEVER NESTED_IO NESTED_WRAPPER);
 
 fn map_reply<T: 'static, U: 'static>(reply: Delegated<T>, map: fn(T) -> U) -> Delegated<U> {
     Delegated(match reply.0 {

@@ -10,7 +10,7 @@ use syn::{Attribute, LitStr, Meta, Type};
 use super::{
     common::{Common, MethodNames},
     generic_method,
-    reply::{error_text, written_result},
+    reply::{error_rules, written_result},
 };
 use crate::{
     attr, editor,
@@ -97,7 +97,7 @@ fn of_instance(
         let timeout = without_self(timeout, &actor.ty.to_token_stream());
         quote!(.with_timeout(#timeout))
     });
-    let error_text = if method.options.spawn { None } else { error_text(common, method) };
+    let error_rules = if method.options.spawn { None } else { error_rules(common, method) };
     let registration = if method.options.local {
         TokenStream::new()
     } else {
@@ -123,7 +123,7 @@ fn of_instance(
             is_exclusive: #is_exclusive,
             of_protocol: #of_protocol,
             position: #position,
-        }) #cancellable #delegating #local #idempotent #timeout #listed #error_text;
+        }) #cancellable #delegating #local #idempotent #timeout #listed #error_rules;
 
         #registration
     }

@@ -102,11 +102,17 @@ pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
     quote!(#support::error_form!(#support::Postcard, #result, #may_replace))
 }
 
-/// Generates the call that tells a `MethodInfo` how to find the text of the method's error, if that may have one.
-pub(crate) fn error_text(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
-    let support = &common.support;
+/// Generates the call that tells a `MethodInfo` how to find the code and the text of the method's error, if it may have one.
+pub(crate) fn error_rules(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
+    let Common { support, system, .. } = common;
     let result = with_same_error(common, method)?;
-    Some(quote!(.with_error_text(#support::error_text!(#result))))
+    if method.options.local {
+        return Some(quote!(.with_error_rules(#support::error_rules!(#result))));
+    }
+    // As in `form`, postcard stands in for a requirement that is not known.
+    let requirement =
+        if is_generic(common, system) { quote!(#support::Postcard) } else { quote!(#support::RequirementIn<#system>) };
+    Some(quote!(.with_error_rules(#support::error_rules!(#result, #requirement))))
 }
 
 /// Returns `false` if the method's error travels as it is, whatever its type.

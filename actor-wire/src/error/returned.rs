@@ -7,7 +7,7 @@ use std::{any::Any, cell::Cell, mem::needs_drop};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Outcome, SystemError};
+use super::{Code, Coded, Outcome, SystemError};
 use crate::{Codec, DecodeContext, EncodeBuffer, OnDrop, Trial, catch_panic};
 
 thread_local! {
@@ -22,6 +22,8 @@ enum Step {
     Found,
     Converting,
     Converted,
+    /// The error is asked for its code.
+    Coding,
 }
 
 /// Returns the error that a method has returned, in which no system error says `NotExecuted`.
@@ -57,6 +59,20 @@ fn convert(encode: &dyn Fn(&mut EncodeBuffer) -> bool, decode: &mut dyn FnMut(by
     }
     let context = context.unwrap_or_else(|| DecodeContext::new(()));
     catch_panic(|| decode(buffer.into_bytes(), &context)).is_ok() && STEP.get() == Step::Converted
+}
+
+/// Returns the code of an error that a method has returned. The errors of nested calls within it take into account that this
+/// method has run.
+#[doc(hidden)]
+pub fn returned_code(error: &dyn Coded) -> Code {
+    let outer = STEP.replace(Step::Coding);
+    let code = catch_panic(|| error.code());
+    STEP.set(outer);
+    code.unwrap_or(Code::Internal)
+}
+
+pub(super) fn is_coding_returned() -> bool {
+    STEP.get() == Step::Coding
 }
 
 impl SystemError {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{Outcome, SystemError};
-use crate::{concealed, deadline_hint::limits_of_deadline};
+use crate::{concealed, deadline_hint::limits_of_deadline, forms};
 
 static FIND_UNEXECUTED: OnceLock<fn(&SystemError) -> Unexecuted> = OnceLock::new();
 
@@ -85,7 +85,7 @@ fn write_cause(error: &SystemError, f: &mut fmt::Formatter<'_>) -> fmt::Result {
              (raise `Limits::message_length_max` on both nodes)"
         ),
         E::Connect { address, why } => write!(f, "cannot connect to {address}: {}", concealed::displayed(why)),
-        E::Unauthorized { why } => write!(f, "not authorized: {why}"),
+        E::Unauthorized { why } => write!(f, "not authorized: {}", forms::denial_in(why).unwrap_or(why)),
         E::NodeReplaced { old, new } => write!(
             f,
             "node {old} has been replaced by {new} at its address (look the name up again, or use `node.service`, whose \

@@ -8,15 +8,17 @@
 //! | a credential between other actor systems | a second line of the trace | `call_header.rs` |
 //! | the items of a stream between other actor systems | the only link of a chain | `chain.rs` |
 //! | a refusal that the calling node acts on | another error, with a fixed reason | `refusal.rs` |
+//! | the code of a rejection, or of an error whose type is not sent | the beginning of a text | `code.rs` |
 //! | the search for an entity, and news about its store | the look-up of a name that no actor can have | `look_up.rs` |
 //! | the request for a receipt | the watch of an actor that does not exist | this one |
 
 mod call_header;
 mod chain;
+mod code;
 mod look_up;
 mod refusal;
 
-pub use self::{call_header::*, chain::*, look_up::*, refusal::*};
+pub use self::{call_header::*, chain::*, code::*, look_up::*, refusal::*};
 
 /// An instance number that no actor has. A node answers a watch of it at once, when it has served all
 /// requests before it. Unlike a call, that needs no slot, credit or permission.

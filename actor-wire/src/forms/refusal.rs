@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{NodeId, SystemError};
+use crate::{NodeId, Outcome, SystemError};
 
 /// What stands before and behind the pause in the refusal of a caller that has exceeded its rate.
 const TOO_MANY: (&str, &str) = ("too many calls, try again in ", " s");
@@ -72,6 +72,12 @@ pub fn pause_in(error: &SystemError) -> Option<Duration> {
     }
     let nanos = format!("{fraction:0<9}").parse().ok()?;
     Some(Duration::new(whole.parse().ok()?, nanos))
+}
+
+/// Returns the error for a call of `method` that has not run, because one of its interceptors is broken.
+#[must_use]
+pub fn broken_interceptor(method: &str, why: &str) -> SystemError {
+    SystemError::Service { method: method.into(), why: why.into(), outcome: Outcome::NotExecuted }
 }
 
 /// Returns the error with which a node refuses an operation that it does not have.

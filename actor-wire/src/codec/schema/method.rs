@@ -1,7 +1,7 @@
 //! The types of whole methods, and how the values of another version of a method are read.
 
 use std::{
-    any::type_name,
+    any::{Any, type_name},
     cell::Cell,
     collections::BTreeMap,
     fmt,
@@ -17,8 +17,9 @@ use super::{
     shape::Shape,
 };
 use crate::{
-    Arguments, DecodeContext, DecodeLimits, MethodInfo, Reply,
+    Arguments, DecodeContext, DecodeLimits, MethodInfo, NameTable, Reply, Trial,
     assumptions::type_names,
+    catch_panic,
     codec::{CodecError, postcard::deserialize},
     hash::hash_bytes,
     lock::lock,
@@ -31,7 +32,32 @@ use crate::{
 #[derive(Clone, Copy)]
 pub struct MethodTypes {
     describe: fn(with_defaults: bool) -> MethodSchema,
-    error_name: fn() -> &'static str,
+    error: &'static ErrorParts,
+}
+
+/// What is known of the type of a method's error. It is behind a pointer, because each call copies its `MethodTypes`.
+struct ErrorParts {
+    name: fn() -> &'static str,
+    /// Set if the error's code depends on its value.
+    decode: Option<DecodeError>,
+}
+
+type DecodeError = fn(Bytes, &DecodeContext) -> Option<Box<dyn Any>>;
+
+impl ErrorParts {
+    const fn of<Q, M: Described<Q>>() -> Self {
+        let decode: Option<DecodeError> =
+            if M::INFO.error_rules().code.is_some() { Some(decode_error::<Q, M::Reply>) } else { None };
+        Self { name: type_name::<<M::Reply as Reply<Q>>::Error>, decode }
+    }
+}
+
+fn decode_error<Q, R: Reply<Q>>(mut body: Bytes, context: &DecodeContext) -> Option<Box<dyn Any>> {
+    // Without `ok` and `map`, which would be compiled for each type.
+    match R::decode_error(&mut body, context) {
+        Ok(error) => Some(Box::new(error)),
+        Err(_) => None,
+    }
 }
 
 /// The structures that were found out in this process, by the addresses of the functions that describe them.
@@ -54,14 +80,23 @@ thread_local! {
 impl MethodTypes {
     #[doc(hidden)]
     pub const fn of<Q, M: Described<Q>>() -> Self {
-        Self { describe: MethodSchema::of::<Q, M>, error_name: type_name::<<M::Reply as Reply<Q>>::Error> }
+        Self { describe: MethodSchema::of::<Q, M>, error: &const { ErrorParts::of::<Q, M>() } }
     }
 
     /// Returns the name of the method's own error type.
     #[doc(hidden)]
     #[must_use]
     pub fn error_name(self) -> &'static str {
-        (self.error_name)()
+        (self.error.name)()
+    }
+
+    /// Returns a copy of the method's own error, if its code depends on its value. The references and streams in it are inert.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn error_for_code(self, body: &Bytes, context: &DecodeContext) -> Option<Box<dyn Any>> {
+        let decode = self.error.decode?;
+        let names = NameTable::at_end_of(body);
+        catch_panic(|| Trial::run(|| NameTable::scope(names.as_ref(), || decode(body.clone(), context)))).ok()?
     }
 
     /// Stands for the types of a method that no other node can call.
@@ -72,7 +107,7 @@ impl MethodTypes {
             let error = Schema::opaque::<()>();
             MethodSchema { method: "".into(), parameters: Vec::new(), value, error }
         },
-        error_name: type_name::<()>,
+        error: &ErrorParts { name: type_name::<()>, decode: None },
     };
 
     /// Returns a hash of the method's name and the structure of all parameters and results. It is never 0.
