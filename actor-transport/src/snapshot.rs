@@ -13,7 +13,9 @@ mod metric;
 mod side;
 
 pub use self::{
-    diagnosis::{DeadMember, Diagnosis, DurationSnapshot, EntitySnapshot, FailingPostSnapshot, StoreSnapshot},
+    diagnosis::{
+        DeadMember, Diagnosis, DurationSnapshot, EntitySnapshot, FailingPostSnapshot, RunningCalls, StoreSnapshot,
+    },
     histogram::Histogram,
     side::Side,
 };
@@ -32,7 +34,7 @@ const LISTED_MAX: usize = 10_000;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SnapshotRequest {
-    /// Lists only actors whose id, type or name contains this text. Empty for all actors.
+    /// Lists only actors whose id, type or name contains this text, in upper or lower case. Empty for all actors.
     pub search: String,
     /// The maximum length of [`listed`](NodeSnapshot::listed) and [`stuck`](NodeSnapshot::stuck).
     pub limit: usize,
@@ -47,7 +49,7 @@ impl SnapshotRequest {
         Self { search: String::new(), limit: 100, record: true }
     }
 
-    /// Lists only actors whose id, type or name contains this text.
+    /// Lists only actors whose id, type or name contains this text, in upper or lower case.
     #[must_use]
     pub fn search(mut self, text: impl Into<String>) -> Self {
         self.search = text.into();
@@ -243,7 +245,7 @@ pub struct MethodSnapshot {
     pub method: String,
     /// Which side of the call this is about.
     pub side: Side,
-    /// The number of calls and one-way messages so far.
+    /// The number of calls and one-way messages so far, without those that are known to be running.
     pub calls: u64,
     /// The number of those that have failed, with an error of the method or of the system.
     pub failures: u64,

@@ -255,8 +255,9 @@ async fn a_refused_caller_learns_nothing_of_methods_signatures_or_actors() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_peer_gets_no_schema_and_the_same_answer_for_what_does_not_exist() {
-    let hooks = [(guarded().0, ": log in first"), (Node::builder().authorize(|_, _| false), "")];
-    for (builder, reason) in hooks {
+    let hooks =
+        [(guarded().0, "", ": log in first"), (Node::builder().authorize(|_, _| false), "PERMISSION_DENIED: ", "")];
+    for (builder, code, reason) in hooks {
         let memory = MemoryTransport::new();
         let server = builder.trust(|_| true).transport(memory.clone()).listen("mem://node").start().await.unwrap();
         let shop = server.spawn(Shop);
@@ -279,7 +280,7 @@ async fn a_refused_peer_gets_no_schema_and_the_same_answer_for_what_does_not_exi
                 loop {
                     match timeout(LONG, peer.receive()).await.unwrap().unwrap().unwrap().frame().unwrap() {
                         Frame::Error { error, .. } => {
-                            let refusal = SystemError::Unauthorized { why: format!("{name}{reason}").into() };
+                            let refusal = SystemError::Unauthorized { why: format!("{code}{name}{reason}").into() };
                             assert_eq!(Postcard::read_own::<SystemError>(error).unwrap(), refusal);
                             break;
                         }

@@ -316,7 +316,7 @@ impl NodeHandler {
             Self::Peer(reply) => reply.threw(thrown),
             Self::Encoded(reply) => reply.threw(thrown),
             Self::Recorded(method, once, mut call) => {
-                call.threw(thrown.class);
+                call.threw(thrown.error);
                 let is_value = false;
                 once.encode(method.name(), is_value, &|out| thrown.encodable.encode(out));
             }

@@ -2,7 +2,7 @@
 
 use actor_core::{CallSide, ChildReport, DurationTotals, MethodInfo, MethodTotals, SupervisorReport};
 
-use super::{ChildSnapshot, DurationSnapshot, Histogram, MethodSnapshot, Side, SupervisorSnapshot};
+use super::{ChildSnapshot, DurationSnapshot, Histogram, MethodSnapshot, RunningCalls, Side, SupervisorSnapshot};
 
 impl From<MethodTotals> for MethodSnapshot {
     fn from(totals: MethodTotals) -> Self {
@@ -17,6 +17,16 @@ impl From<MethodTotals> for MethodSnapshot {
     }
 }
 
+impl From<&MethodTotals> for RunningCalls {
+    fn from(totals: &MethodTotals) -> Self {
+        Self {
+            actor_type: actor_type(totals.method),
+            method: totals.method.method_with_types().into(),
+            calls: totals.running,
+        }
+    }
+}
+
 impl From<DurationTotals> for DurationSnapshot {
     fn from(totals: DurationTotals) -> Self {
         Self {
@@ -24,6 +34,7 @@ impl From<DurationTotals> for DurationSnapshot {
             method: totals.method.method_with_types().into(),
             side: side(totals.side),
             error_type: totals.error_type.unwrap_or_default().into(),
+            code: totals.code,
             is_own_error: totals.is_own_error,
             latency: Histogram::of(&totals.latencies, totals.seconds),
         }

@@ -1,5 +1,6 @@
 //! What a node reports beside its snapshot.
 
+use actor_core::Code;
 use serde::{Deserialize, Serialize};
 
 use super::{histogram::Histogram, side::Side};
@@ -17,8 +18,11 @@ pub struct Diagnosis {
     pub stores: Vec<StoreSnapshot>,
     /// The entities that the request asks for.
     pub entities: Vec<EntitySnapshot>,
-    /// The durations of the calls that have ended, apart for each method and type of error.
+    /// The durations of the calls that have ended, apart for each method and each type and code of error.
     pub durations: Vec<DurationSnapshot>,
+    /// The calls that are running now, without the short ones.
+    #[serde(default)]
+    pub running: Vec<RunningCalls>,
 }
 
 /// A member that has died.
@@ -97,7 +101,7 @@ pub struct EntitySnapshot {
     pub remind_at: Option<f64>,
 }
 
-/// The calls of a method that have succeeded, or those that have failed with one type of error.
+/// The calls of a method that have succeeded, or those that have failed with one type and code of error.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct DurationSnapshot {
@@ -109,8 +113,23 @@ pub struct DurationSnapshot {
     pub side: Side,
     /// The method's error type, or a variant of `SystemError`; empty for calls that have succeeded.
     pub error_type: String,
+    /// The error's code; `None` for calls that have succeeded, and from a node that reports no codes.
+    #[serde(default)]
+    pub code: Option<Code>,
     /// `true` if the method has returned the error.
     pub is_own_error: bool,
     /// How long the calls took.
     pub latency: Histogram,
+}
+
+/// The calls of one method that are running on a node.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RunningCalls {
+    /// The name of the actor's type, with its module.
+    pub actor_type: String,
+    /// The method's name.
+    pub method: String,
+    /// The number of calls.
+    pub calls: u64,
 }

@@ -19,7 +19,8 @@ use MetricKind::{Counter, Gauge, Histogram};
 
 #[allow(missing_docs, reason = "each has its description")]
 impl Metric {
-    pub const SERVED: Self = Self("rpc.server.call.duration", Histogram, "Run time of methods on this node.");
+    pub const SERVED: Self =
+        Self("rpc.server.call.duration", Histogram, "Time of calls on this node, from their arrival.");
     pub const CALLED: Self = Self("rpc.client.call.duration", Histogram, "Time until the replies of other nodes.");
     pub const SERVED_FAILED: Self = Self("rpc.server.call.failures", Counter, "Failed calls of methods on this node.");
     pub const CALLED_FAILED: Self = Self("rpc.client.call.failures", Counter, "Failed calls to other nodes.");

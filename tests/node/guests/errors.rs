@@ -151,7 +151,7 @@ fn a_guest_gets_the_outermost_text_of_an_error_that_cannot_be_encoded_and_the_lo
         runtime.block_on(async {
             let log = actor_testkit::CapturedLog::start();
             let whole = "the order cannot be loaded: no route to secret";
-            for (is_guest, expected, lines) in [(false, whole, 0), (true, "the order cannot be loaded", 1)] {
+            for (is_guest, expected, lines) in [(false, whole, 1), (true, "the order cannot be loaded", 2)] {
                 let (_nodes, front) = front(is_guest).await;
                 for _ in 0..2 {
                     let Err(CallError::Actor(error)) = front.load().await else {

@@ -50,7 +50,11 @@ fn the_counts_and_spans_of_a_server_equal_what_its_callers_have_seen() {
 async fn ends(office: &Office) -> BTreeMap<String, u64> {
     let diagnosis = office.server.diagnose(office.server.id(), &SnapshotRequest::new()).await.unwrap();
     let served = diagnosis.durations.into_iter().filter(|calls| calls.side == Side::Callee && calls.method == "work");
-    served.map(|calls| (calls.error_type, calls.latency.count())).filter(|(_, count)| *count > 0).collect()
+    let mut ends = BTreeMap::new();
+    for calls in served.filter(|calls| calls.latency.count() > 0) {
+        *ends.entry(calls.error_type).or_default() += calls.latency.count();
+    }
+    ends
 }
 
 #[test]

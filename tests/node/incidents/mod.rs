@@ -1,5 +1,6 @@
 //! What a server shows of its calls, whatever becomes of them: its counts, its spans and its log.
 
+mod codes;
 mod counts;
 mod log;
 mod spans;

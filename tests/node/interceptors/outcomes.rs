@@ -85,7 +85,8 @@ async fn a_panic_before_run_fails_that_call_alone() {
     for shop in on_both_sides(misbehave).await {
         for when in ["at once", "later"] {
             let error = system(shop.till.pay(0).metadata("panic", when).await);
-            assert_eq!(error, unauthorized("an interceptor has panicked"));
+            assert!(matches!(error, SystemError::Service { outcome: Outcome::NotExecuted, .. }), "{error:?}");
+            assert!(error.code().is_fault());
         }
         assert!(matches!(system(shop.till.pay(0).metadata("panic", "in drop").await), SystemError::Deadline { .. }));
         assert_eq!(shop.till.pay(1).await, Ok(1));

@@ -15,12 +15,12 @@ use crate::{
     switch::{BALANCER, CLUSTER_IP, SILENT},
 };
 
-fn behind(client: &Node, address: &str) -> ActorRef<Clerk> {
+pub(super) fn behind(client: &Node, address: &str) -> ActorRef<Clerk> {
     client.replicas(Servers::behind(address).unwrap(), "clerk").unwrap()
 }
 
 /// Has each client make a call every 500 ms. None may fail, or take a second.
-async fn keep_busy(clerks: &[ActorRef<Clerk>], time: Duration) {
+pub(super) async fn keep_busy(clerks: &[ActorRef<Clerk>], time: Duration) {
     let end = Instant::now() + time;
     let call = async |clerk: &ActorRef<Clerk>| {
         while Instant::now() < end {

@@ -3,8 +3,10 @@
 mod attempts;
 mod avoidance;
 mod behind;
+mod codes;
 mod lists;
 mod load;
+mod maintenance;
 mod outages;
 mod proxies;
 mod readiness;

@@ -1,6 +1,7 @@
 //! The methods of a type of entities that guests may call.
 
 use actor_core::{MethodInfo, NodeId, SystemError};
+use actor_wire::forms;
 
 /// What a program has said about the guests of one type, and the methods that the type has.
 pub(crate) struct GuestSettings {
@@ -69,7 +70,7 @@ pub(super) fn unlisted(method: &str, node: NodeId) -> SystemError {
         "{method} is not open to guests: on node {node}, list it in `Entities::guest_methods`, or accept this peer in \
          `NodeBuilder::trust`"
     );
-    SystemError::Unauthorized { why: why.into() }
+    forms::forbidden(&why)
 }
 
 /// Returns `true` if both are the same method in the source, perhaps with other generic arguments.

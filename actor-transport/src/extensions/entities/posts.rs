@@ -200,7 +200,8 @@ fn run(
         header.parent = CallScope::of_post(attempt.id(), inner.mint_call(), peer);
     }
     let call = Incoming { header, inline: false, once: Some(attempt.reply.clone()) };
-    let handler = NodeHandler::Recorded(method, attempt.reply, OwnCall::new(inner, *actor.actor_id(), method, None));
+    let handler =
+        NodeHandler::Recorded(method, attempt.reply, OwnCall::new(inner, *actor.actor_id(), method, None, None));
     // `execute` would refuse a service that is `local_only`. Only this node can post to a service: see `receive_from`.
     NameTable::scope(names.as_ref(), || actor.serve(method, decoder, handler, call));
     Ok(own)

@@ -8,6 +8,7 @@ use std::{
 use actor_core::{ActorId, BoxFuture, Header, NodeId, SystemError};
 use actor_entity::EntityId;
 use actor_wire::{
+    forms,
     forms::{ASK_THERE, ASK_THERE_IF_KNOWN},
     lock, now,
 };
@@ -283,7 +284,7 @@ fn out_of_reach(id: &EntityId) -> SystemError {
         "{id} runs on another member of the cluster, and a guest reaches only the nodes that it has connected to; \
          call the entity through an actor of the server, or set `NodeBuilder::trust` on the members"
     );
-    SystemError::Unauthorized { why: why.into() }
+    forms::forbidden(&why)
 }
 
 /// Returns the destination of an actor. Its handle of the node is a new one, without a link: a link may keep the entity

@@ -9,7 +9,7 @@ use std::{
 
 use actor_core::{ActorId, AnyLocal, LogLimit, MethodInfo, NameTable, NodeId, SystemError};
 use actor_entity::{AnyHost, EntityId};
-use actor_wire::lock;
+use actor_wire::{forms, lock};
 use futures_util::future::join_all;
 
 use super::{guesses::Guesses, guest_methods::GuestMethods, moves::Moves, search::Whereabouts};
@@ -86,7 +86,7 @@ impl Entities {
             "entities `{kind}` are not open to guests: on node {node}, use `Entities::open_to_guests`, or accept this \
              peer in `NodeBuilder::trust`"
         );
-        Err(SystemError::Unauthorized { why: why.into() })
+        Err(forms::forbidden(&why))
     }
 
     /// Returns `true` if guests may call this method of an entity of this node.

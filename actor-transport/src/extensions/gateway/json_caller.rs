@@ -20,7 +20,7 @@ use crate::{
             arguments::{NodeDecoder, NodeEncoder},
             encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport},
             encoded_reply::{EncodedReply, EncodedResult},
-            error_policy::opaque_text_of,
+            error_policy::without_type,
             request::Request,
             send::Reply,
         },
@@ -165,13 +165,11 @@ fn read_error(
     link.inner.statistics.failed_after(method, CallSide::Caller, class, elapsed);
     let value = value.as_deref().map(|value| value as &dyn Any);
     if !link.inner.errors.allows_type(ty) {
-        return Some(CallError::System(SystemError::Opaque {
-            text: opaque_text_of(value.unwrap_or(&()), class.name()),
-        }));
+        return Some(CallError::System(without_type(value.unwrap_or(&()), class)));
     }
     let mut error = Encoded::new(json.clone(), Vec::new());
     let verdict = judge.zip(value).and_then(|(judge, value)| judge(value));
-    error.report = Some(Box::new(ErrorReport { json, verdict }));
+    error.report = Some(Box::new(ErrorReport { json, code: class.code(), verdict }));
     Some(CallError::Actor(error))
 }
 

@@ -3,8 +3,8 @@
 use std::{fmt, sync::Arc};
 
 use actor_core::{
-    __json::JsonForms, ActorId, AnyLocal, AnyRef, BoxFuture, CallError, Credential, Header, IncomingCall, MethodInfo,
-    MethodSchema, MethodTypes, SystemError,
+    __json::JsonForms, ActorId, AnyLocal, AnyRef, BoxFuture, CallError, Code, Credential, Header, IncomingCall,
+    MethodInfo, MethodSchema, MethodTypes, SystemError,
 };
 use actor_wire::{now, now_or_never};
 use tracing::Instrument as _;
@@ -185,7 +185,10 @@ impl NamedActor {
         call.once = once;
         let result = async { begin(call, user.as_deref()).await }.instrument(span).await;
         match &result {
-            Ok(_) | Err(CallError::Actor(_)) => observer.replied(result.is_err()),
+            Ok(_) => observer.replied(None),
+            Err(CallError::Actor(error)) => {
+                observer.replied(Some(error.report.as_ref().map_or(Code::Unknown, |report| report.code)))
+            }
             Err(CallError::System(error)) => observer.failed(error),
         }
         result
@@ -262,7 +265,7 @@ impl NamedActor {
     /// Reports a call that comes during a shutdown, and returns its error.
     fn refuse_in_shutdown(&self, method: &'static MethodInfo, header: &Header) -> SystemError {
         let error = SystemError::ShuttingDown;
-        Served { inner: &self.inner, actor: self.id, from: None }.refuse(method, header, &error);
+        Served::of_own(&self.inner, self.id, header).refuse(method, header, &error);
         error
     }
 
@@ -278,6 +281,7 @@ impl NamedActor {
         judge: Option<ErrorJudge>,
     ) -> EncodedCall {
         let (mut encoded, mut handler) = EncodedCall::new(&self.inner, method);
+        handler.instance = self.id.instance();
         handler.is_json = json.is_some();
         handler.audience = Audience::Stranger;
         handler.wants_names = self.wants_names;
@@ -300,7 +304,7 @@ impl NamedActor {
                 // As for a local call, the caller's own task runs short methods.
                 call.inline = true;
                 call.trace = call.trace.map(|trace| trace.child(self.inner.mint_call()));
-                handler.reach_actor(self.id, call.trace);
+                handler.reach_actor(self.id, call.trace, call.parent.clone());
                 actor.execute(method, decoder, NodeHandler::Encoded(handler), call).map(RunningCall::Here)
             }
             Target::Reference(actor) => {

@@ -6,6 +6,7 @@ use actor_core::{NodeId, SystemError};
 
 use super::{
     health::problems,
+    sent_diagnosis::SentDiagnosis,
     snapshot::{SNAPSHOT, measure_round_trips},
 };
 #[cfg(feature = "entities")]
@@ -25,7 +26,7 @@ const ROUND_TRIP_LOOKS: usize = 40;
 const ROUND_TRIP_PAUSE: Duration = Duration::from_millis(5);
 
 /// A hook that keeps peers from snapshots also keeps them from diagnoses.
-pub(super) static DIAGNOSE: Operation<SnapshotRequest, Diagnosis> =
+pub(super) static DIAGNOSE: Operation<SnapshotRequest, SentDiagnosis> =
     Operation::new(Permission::new("distributed_actor::Node::diagnose"), Needs::Other(&SNAPSHOT.permission));
 
 impl Node {
@@ -40,7 +41,8 @@ impl Node {
         if node == self.inner.id {
             return Ok(diagnose(&self.inner, request).await);
         }
-        DIAGNOSE.ask(&self.inner.link_by_id(node)?, &request.for_peer()).await
+        let SentDiagnosis(diagnosis) = DIAGNOSE.ask(&self.inner.link_by_id(node)?, &request.for_peer()).await?;
+        Ok(diagnosis)
     }
 }
 
@@ -73,5 +75,6 @@ pub(crate) async fn diagnose(inner: &Inner, request: &SnapshotRequest) -> Diagno
     };
     let dead = board(inner).dead().iter().map(describe).collect();
     let durations = inner.statistics.durations().into_iter().map(Into::into).collect();
-    Diagnosis { problems: problems(inner), dead, stores, entities, durations }
+    let running = inner.statistics.methods().iter().filter(|totals| totals.running > 0).map(Into::into).collect();
+    Diagnosis { problems: problems(inner), dead, stores, entities, durations, running }
 }

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, MethodInfo};
+use actor_core::{CallSide, Code, LATENCY_BOUNDS, LATENCY_BUCKETS, MethodInfo};
 use actor_wire::runtime;
 use metrics::{
     Histogram, Label, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
@@ -34,7 +34,7 @@ impl Node {
     ///
     /// | metric | labels | |
     /// |---|---|---|
-    /// | `rpc.server.call.duration`, `rpc.client.call.duration` | `rpc.system.name`, `rpc.method`, and `error.type` for failed calls | histograms, in seconds |
+    /// | `rpc.server.call.duration`, `rpc.client.call.duration` | `rpc.system.name`, `rpc.method`, and for failed calls `error.type` and `rpc.response.status_code` | histograms, in seconds |
     /// | `rpc.server.call.failures`, `rpc.client.call.failures` | `rpc.system.name`, `rpc.method` | counters |
     /// | `actor.running`, `actor.overloaded` | `actor.type` | gauges |
     /// | `actor.dead_letters` | | a counter |
@@ -48,7 +48,8 @@ impl Node {
     /// | `actor.gateway.sockets`, `actor.gateway.subscribers` | | gauges, if the node has a gateway |
     /// | `actor.gateway.refusals` | `reason` | a counter |
     ///
-    /// Needs the feature `metrics`. Use [`Histogram::BOUNDS`](crate::snapshot::Histogram::BOUNDS) as the exporter's buckets.
+    /// Needs the feature `metrics`. Use [`Histogram::BOUNDS`](crate::snapshot::Histogram::BOUNDS) as the exporter's buckets. For
+    /// `metrics-exporter-prometheus`, also set `with_recommended_naming(true)`, which gives the names of the console's `/metrics`.
     pub fn publish_metrics(&self, period: Duration) {
         describe();
         self.inner.clone().run_until_closed(move |inner| publish(inner, period.max(Duration::from_millis(100))));
@@ -92,8 +93,9 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
         }
         for totals in inner.statistics.durations() {
             let (name, _) = names(totals.side);
-            let labels = labels(totals.method, totals.error_type);
-            let before = published.entry((name, totals.method.name().to_owned(), totals.error_type)).or_default();
+            let error = totals.error_type.zip(totals.code);
+            let labels = labels(totals.method, error);
+            let before = published.entry((name, totals.method.name().to_owned(), error)).or_default();
             record(&histogram!(name, labels), &totals.latencies, before);
         }
         #[cfg(feature = "entities")]
@@ -158,10 +160,16 @@ fn names(side: CallSide) -> (&'static str, &'static str) {
     }
 }
 
-fn labels(method: &MethodInfo, error_type: Option<&'static str>) -> Vec<Label> {
-    let labels =
-        [Label::new("rpc.system.name", "distributed_actor"), Label::new("rpc.method", method.rpc_name().to_string())];
-    labels.into_iter().chain(error_type.map(|name| Label::new("error.type", name))).collect()
+fn labels(method: &MethodInfo, error: Option<(&'static str, Code)>) -> Vec<Label> {
+    let mut labels = vec![
+        Label::new("rpc.system.name", "distributed_actor"),
+        Label::new("rpc.method", method.rpc_name().to_string()),
+    ];
+    if let Some((error_type, code)) = error {
+        labels.push(Label::new("error.type", error_type));
+        labels.push(Label::new("rpc.response.status_code", code.name()));
+    }
+    labels
 }
 
 /// Records the latencies that were not published before.

@@ -6,11 +6,13 @@ pub(crate) mod health;
 #[cfg(feature = "metrics")]
 pub(crate) mod metrics;
 pub(crate) mod overload;
+mod sent_diagnosis;
 pub(crate) mod snapshot;
 
 use self::{
     diagnose::DIAGNOSE,
     gateway::GATEWAY_REPORT,
+    sent_diagnosis::SentDiagnosis,
     snapshot::{INSPECT, Inspection, SNAPSHOT, details, snapshot_in_steps},
 };
 use crate::node::{calls::operation::Handler, extension::Extension};
@@ -27,7 +29,7 @@ impl Extension for Inspection {
             }),
             DIAGNOSE.handler(|link, request, reply| {
                 let inner = link.inner.clone();
-                reply.later(async move { Ok(diagnose::diagnose(&inner, &request).await) });
+                reply.later(async move { Ok(SentDiagnosis(diagnose::diagnose(&inner, &request).await)) });
             }),
         ]
     }

@@ -272,6 +272,8 @@ type RegisteredNames = HashMap<u64, Vec<String>>;
 struct Census<'a> {
     node: NodeId,
     request: &'a SnapshotRequest,
+    /// The request's search text, in lower case.
+    search: String,
     names: RegisteredNames,
     clock: SnapshotTime,
     /// By type, how many actors run.
@@ -296,6 +298,7 @@ impl<'a> Census<'a> {
         Self {
             node: inner.id,
             request,
+            search: request.search.to_lowercase(),
             names: inner.kept.names(),
             clock: SnapshotTime::new(),
             running: BTreeMap::new(),
@@ -372,11 +375,11 @@ impl<'a> Census<'a> {
 
     /// Returns `true` if the actor's type, one of its names or its id contains the request's search text.
     fn is_wanted(&self, id: ActorId, type_name: &str) -> bool {
-        let text = &*self.request.search;
-        text.is_empty()
-            || type_name.contains(text)
-            || self.names.get(&id.instance()).is_some_and(|names| names.iter().any(|name| name.contains(text)))
-            || id.to_string().contains(text)
+        let is_found = |text: &str| text.to_lowercase().contains(&self.search);
+        self.search.is_empty()
+            || is_found(type_name)
+            || self.names.get(&id.instance()).is_some_and(|names| names.iter().any(|name| is_found(name)))
+            || id.to_string().contains(&self.search)
     }
 }
 

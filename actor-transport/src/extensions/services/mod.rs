@@ -15,7 +15,7 @@ use std::{any::TypeId, sync::Arc, task::Waker, time::Duration};
 use actor_core::{
     __intercept::TargetName, ActorId, AnyLocal, BoxFuture, EntityNames, Hold, NameTable, NodeId, SystemError,
 };
-use actor_wire::runtime::sleep;
+use actor_wire::{forms, runtime::sleep};
 
 use self::{
     look_up::send_to_holder,
@@ -115,6 +115,7 @@ impl Drop for Service {
 impl Drop for Replicas {
     fn drop(&mut self) {
         Services::of(&self.role.inner).replicas.forget(&self.role.id);
+        self.release_drawn();
     }
 }
 
@@ -240,7 +241,7 @@ impl Route for Services {
     fn signals_through(&self, id: &ActorId) -> Option<Result<Arc<dyn Locator>, SystemError>> {
         match self.known(id) {
             Ok(SharedRole::Service(service)) => Some(Ok(service)),
-            Ok(SharedRole::Replicas(_)) => Some(Err(SystemError::Unauthorized { why: NOT_ONE_ACTOR.into() })),
+            Ok(SharedRole::Replicas(_)) => Some(Err(forms::forbidden(NOT_ONE_ACTOR))),
             Err(error) => Some(Err(error)),
         }
     }

@@ -68,7 +68,8 @@ impl Servers {
     ///
     /// A reference keeps a connection to each server that has answered there, and spreads its calls over them. While it is in
     /// use, it dials the address to find new ones: about once in 5 s for each server, and more often after one has come or gone.
-    /// It uses a server until that shuts down or is [not ready](crate::Node::not_ready), even if the balancer has dropped it.
+    /// It uses a server until that shuts down or is [not ready](crate::Node::not_ready), or until the balancer has led only to other
+    /// servers for a minute. It then closes the connection, once nothing uses that.
     ///
     /// # Errors
     /// [`SystemError::BadAddress`] if the address is invalid.

@@ -1,8 +1,6 @@
 //! Values of users, for code that does not know their types and so is compiled once.
 
-use std::any::Any;
-
-use actor_core::{Codec, CodecError, DecodeContext, EncodeBuffer, ErrorType, Postcard};
+use actor_core::{Codec, CodecError, DecodeContext, EncodeBuffer, OwnError, Postcard};
 use bytes::Bytes;
 
 /// A value that can be encoded.
@@ -42,8 +40,7 @@ where
 #[derive(Clone, Copy)]
 pub(crate) struct Thrown<'a> {
     pub(crate) encodable: &'a dyn Encodable,
-    pub(crate) error: &'a dyn Any,
-    pub(crate) class: ErrorType,
+    pub(crate) error: OwnError<'a>,
 }
 
 impl<'a> Thrown<'a> {
@@ -52,6 +49,6 @@ impl<'a> Thrown<'a> {
     where
         Postcard: Codec<E>,
     {
-        Self { encodable: error, error, class: ErrorType::own::<E>() }
+        Self { encodable: error, error: OwnError::of(error) }
     }
 }

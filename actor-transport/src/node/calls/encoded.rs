@@ -2,7 +2,7 @@
 
 use std::{any::Any, fmt, pin::Pin, sync::Arc};
 
-use actor_core::{Schema, SystemError};
+use actor_core::{Code, Schema, SystemError};
 use bytes::Bytes;
 use futures_core::Stream;
 
@@ -29,6 +29,8 @@ pub struct Encoded {
 pub struct ErrorReport {
     /// The pieces of the error's JSON.
     pub json: Bytes,
+    /// The error's code.
+    pub code: Code,
     /// What the call's [`ErrorJudge`] has returned.
     pub verdict: Option<Box<dyn Any + Send>>,
 }

@@ -7,8 +7,8 @@ use std::{
 };
 
 use actor_core::{
-    __spans::note_unsent, ActorId, CallError, CodecError, DeadLetter, EncodeBuffer, MethodInfo, SystemError,
-    TraceParent,
+    __spans::note_unsent, ActorId, CallError, CallScope, CodecError, DeadLetter, EncodeBuffer, ErrorType, MethodInfo,
+    SystemError, TraceParent,
 };
 use actor_wire::{now, with_shortened_error};
 use bytes::Bytes;
@@ -18,14 +18,14 @@ use tokio::sync::oneshot;
 use super::{
     any_value::{Encodable, Thrown},
     encoded::{Encoded, ErrorJudge, ErrorReport},
-    error_policy::opaque_text_of,
+    error_policy::without_type,
     failures::OwnCall,
     json,
     passing::{Audience, ItemBatch, ItemSource, Passed, noting_for},
     reply::{NodeReply, unanswered},
 };
 use crate::{
-    node::Inner,
+    node::{Inner, streams::failure::report_failures},
     protocol::{ItemsRoom, OutgoingItems},
 };
 
@@ -35,6 +35,8 @@ pub(crate) type EncodedResult = Result<Encoded, CallError<Encoded>>;
 pub struct EncodedReply {
     pub(crate) inner: Arc<Inner>,
     pub(crate) method: &'static MethodInfo,
+    /// The number of the called actor.
+    pub(crate) instance: u64,
     /// `None` once the result was sent.
     pub(crate) to: Option<ReplyTo>,
     pub(crate) is_json: bool,
@@ -70,6 +72,7 @@ impl EncodedReply {
         Self {
             inner: inner.clone(),
             method,
+            instance: 0,
             to: Some(to),
             is_json: false,
             audience: Audience::ThisNode,
@@ -80,8 +83,9 @@ impl EncodedReply {
     }
 
     /// Notes that the call is passed to an actor of this node, which has to count its failure.
-    pub(crate) fn reach_actor(&mut self, actor: ActorId, trace: Option<TraceParent>) {
-        self.served = Some(OwnCall::new(&self.inner, actor, self.method, trace));
+    pub(crate) fn reach_actor(&mut self, actor: ActorId, trace: Option<TraceParent>, client: Option<CallScope>) {
+        self.instance = actor.instance();
+        self.served = Some(OwnCall::new(&self.inner, actor, self.method, trace, client));
     }
 
     /// Notes whether the method of a call that has waited has begun.
@@ -118,6 +122,9 @@ impl EncodedReply {
             method: self.method.name().into(),
             why: format!("it could not be encoded: {error}").into(),
         })?;
+        if let Some(passed) = &mut passed {
+            report_failures(passed, &self.inner, self.instance, self.method);
+        }
         Ok(Encoded::departing_as(
             buffer,
             passed,
@@ -126,10 +133,10 @@ impl EncodedReply {
     }
 
     /// Encodes the method's own error. Gateways show its JSON in every protocol.
-    fn encode_error(&self, Thrown { encodable, error, .. }: Thrown<'_>) -> Result<Encoded, SystemError> {
+    fn encode_error(&self, Thrown { encodable, error }: Thrown<'_>, class: ErrorType) -> Result<Encoded, SystemError> {
         let (encoded, shortened) = with_shortened_error(|| self.encode(encodable, self.is_json, self.audience));
         if let Some(whole) = shortened {
-            self.inner.failure_log.note_shortened(self.method.name(), &whole);
+            self.inner.failure_log.note_shortened(self.method.name(), class, &whole);
         }
         let mut encoded = encoded?;
         if let Some(ReplyTo::Caller(_)) = self.to {
@@ -138,15 +145,15 @@ impl EncodedReply {
             } else {
                 self.encode(encodable, AS_JSON, self.audience).unwrap_or_default().body
             };
-            let verdict = self.judge.as_ref().and_then(|judge| judge(error));
-            encoded.report = Some(Box::new(ErrorReport { json, verdict }));
+            let verdict = self.judge.as_ref().and_then(|judge| judge(error.value));
+            encoded.report = Some(Box::new(ErrorReport { json, code: class.code(), verdict }));
         } else if let Some(ReplyTo::Gateway(reply)) = &self.to {
             // The gateway needs the error's value to choose the status, and may not be able to decode that from the JSON.
             // So it gets the binary encoding, too. Its client never sees that.
             let audience = reply.link.audience();
             let binary = self.encode(encodable, AS_BINARY, audience).unwrap_or_default().body;
             let json = std::mem::replace(&mut encoded.body, binary);
-            encoded.report = Some(Box::new(ErrorReport { json, verdict: None }));
+            encoded.report = Some(Box::new(ErrorReport { json, code: class.code(), verdict: None }));
         }
         Ok(encoded)
     }
@@ -171,14 +178,18 @@ impl EncodedReply {
 
     pub(crate) fn threw(mut self, thrown: Thrown<'_>) {
         if let Some(ReplyTo::Gateway(reply)) = &mut self.to {
-            reply.count_thrown(thrown.class);
+            reply.count_thrown(thrown.error);
         } else if let Some(call) = &mut self.served {
-            call.threw(thrown.class);
+            if let Some(ReplyTo::Nowhere(_)) = self.to {
+                call.set_one_way();
+            }
+            call.threw(thrown.error);
         }
-        let error = if self.inner.errors.allows_type(thrown.error.type_id()) {
-            self.encode_error(thrown).map_or_else(CallError::System, CallError::Actor)
+        let class = thrown.error.class(self.method);
+        let error = if self.inner.errors.allows_type(thrown.error.value.type_id()) {
+            self.encode_error(thrown, class).map_or_else(CallError::System, CallError::Actor)
         } else {
-            CallError::System(SystemError::Opaque { text: opaque_text_of(thrown.error, thrown.class.name()) })
+            CallError::System(without_type(thrown.error.value, class))
         };
         self.send(Err(error));
     }

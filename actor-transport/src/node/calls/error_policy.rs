@@ -5,9 +5,12 @@ use std::{
     collections::HashSet,
 };
 
+use actor_core::{Code, ErrorType, SystemError};
+use actor_wire::forms;
+
 /// Selects which method errors are sent to other nodes with their types.
 ///
-/// All others reach the caller as [`SystemError::Opaque`](actor_core::SystemError::Opaque), with the text of an error
+/// All others reach the caller as [`SystemError::Opaque`], with the text of an error
 /// that is a `String`, or else with the name of its type.
 ///
 /// An error that serde cannot encode, such as an `anyhow::Error`, counts as a `TextError` here.
@@ -48,10 +51,11 @@ impl ErrorPolicy {
     }
 }
 
-/// Describes an error whose type is not sent: the text of a string, or else the name of the error's type.
-pub(crate) fn opaque_text_of(error: &dyn Any, type_name: &str) -> Box<str> {
+/// Describes an error whose type is not sent: by the text of a string, or else by the name of its type. A code that it states is kept.
+pub(crate) fn without_type(error: &dyn Any, class: ErrorType) -> SystemError {
+    let code = class.stated_code().unwrap_or(Code::Internal);
     match error.downcast_ref::<String>() {
-        Some(text) => text.as_str().into(),
-        None => format!("an error of type {type_name}").into(),
+        Some(text) => forms::opaque(code, text),
+        None => forms::opaque(code, &format!("an error of type {}", class.name())),
     }
 }

@@ -7,8 +7,8 @@
 use std::{fmt::Display, sync::Arc, time::Duration};
 
 use actor_core::{
-    __macro::MethodParts, __spans::note_refusal, ActorId, CallSide, DeadLetter, DeadLetterLog, ErrorType, Header,
-    LogLimit, MethodInfo, OneLine, Outcome, SystemError, TraceParent,
+    __macro::MethodParts, __spans::note_refusal, ActorId, CallScope, CallSide, DeadLetter, DeadLetterLog, ErrorType,
+    Header, LogLimit, MethodInfo, OneLine, Outcome, OwnError, SystemError, TraceParent,
 };
 use actor_wire::{Instant, forms::Refusal, now};
 
@@ -47,6 +47,8 @@ pub(crate) struct CallRecord {
 pub struct OwnCall {
     inner: Arc<Inner>,
     actor: ActorId,
+    /// The scope that has the client of a gateway.
+    client: Option<CallScope>,
     record: CallRecord,
 }
 
@@ -67,8 +69,15 @@ enum Stage {
 pub(crate) struct Served<'a> {
     pub(crate) inner: &'a Inner,
     pub(crate) actor: ActorId,
-    /// `None` for a call of this node or of its gateways.
-    pub(crate) from: Option<&'a PeerLink>,
+    pub(crate) from: Caller<'a>,
+}
+
+/// Where a call comes from.
+#[derive(Clone, Copy)]
+pub(crate) enum Caller<'a> {
+    Peer(&'a PeerLink),
+    /// This node, or the client of one of its gateways, which is the peer of this scope.
+    Own(Option<&'a CallScope>),
 }
 
 /// Limits the warnings about failed calls. Each part has its own limit, so that a stranger's calls cannot hide the others.
@@ -147,12 +156,24 @@ impl CallRecord {
         }
     }
 
-    /// Counts the method's own error. The call counts once, even if that error cannot be sent.
-    pub(crate) fn threw(&mut self, call: Served<'_>, class: ErrorType) {
-        if let Some((method, _)) = self.take() {
-            let text = || format!("an error of type {}", class.name());
-            call.inner.statistics.failed_with(method, CallSide::Callee, &call.actor, class, &text);
+    /// Returns the method, once it is found.
+    pub(crate) fn method(&self) -> Option<&'static MethodInfo> {
+        self.method
+    }
+
+    /// Counts the method's own error, and returns its class. The call counts once, even if that error cannot be sent.
+    pub(crate) fn threw(&mut self, call: Served<'_>, error: OwnError<'_>) -> ErrorType {
+        let class = error.class(self.method.unwrap_or(&OTHER_METHOD));
+        let statistics = &call.inner.statistics;
+        match self.take() {
+            // The dead letter has the warning.
+            Some((method, _)) if self.is_one_way => {
+                statistics.count_error(method, CallSide::Callee, &call.actor, class, &|| error.text(method))
+            }
+            Some((method, _)) => statistics.threw(method, CallSide::Callee, &call.actor, class, &|| error.text(method)),
+            None => {}
         }
+        class
     }
 
     /// Reports that the call has failed. Later failures are ignored.
@@ -167,6 +188,10 @@ impl CallRecord {
         let class = ErrorType::of(error).with_begun(has_begun);
         call.inner.statistics.failed_with(method, CallSide::Callee, &call.actor, class, &|| error.to_string());
         if !has_begun {
+            if let Some((deadline, timeout)) = self.limit {
+                let waited = timeout.saturating_sub(deadline.saturating_duration_since(now()));
+                call.inner.statistics.refused_after(method, class, waited);
+            }
             note_refusal(&call.inner.settings, method, &call.actor, self.trace.as_deref().copied(), error);
         }
         if needs_attention(error) && !self.is_one_way {
@@ -248,8 +273,9 @@ impl OwnCall {
         actor: ActorId,
         method: &'static MethodInfo,
         trace: Option<TraceParent>,
+        client: Option<CallScope>,
     ) -> Box<Self> {
-        Box::new(Self { inner: inner.clone(), actor, record: CallRecord::at_actor(inner, method, trace) })
+        Box::new(Self { inner: inner.clone(), actor, client, record: CallRecord::at_actor(inner, method, trace) })
     }
 
     pub(crate) fn set_one_way(&mut self) {
@@ -260,19 +286,26 @@ impl OwnCall {
         self.record.set_begun(has_begun);
     }
 
-    pub(crate) fn threw(&mut self, class: ErrorType) {
-        self.record.threw(Served { inner: &self.inner, actor: self.actor, from: None }, class);
+    pub(crate) fn threw(&mut self, error: OwnError<'_>) {
+        self.record
+            .threw(Served { inner: &self.inner, actor: self.actor, from: Caller::Own(self.client.as_ref()) }, error);
     }
 
     pub(crate) fn failed(&mut self, error: &SystemError) {
-        self.record.failed(Served { inner: &self.inner, actor: self.actor, from: None }, error);
+        self.record
+            .failed(Served { inner: &self.inner, actor: self.actor, from: Caller::Own(self.client.as_ref()) }, error);
     }
 }
 
 impl<'a> Served<'a> {
     /// Describes a peer's call of the actor with this number.
     pub(crate) fn of_peer(link: &'a PeerLink, instance: u64) -> Self {
-        Self { inner: &link.inner, actor: ActorId::new(link.inner.id, instance), from: Some(link) }
+        Self { inner: &link.inner, actor: ActorId::new(link.inner.id, instance), from: Caller::Peer(link) }
+    }
+
+    /// Describes a call of this node or of a gateway's client, which has this header.
+    pub(crate) fn of_own(inner: &'a Inner, actor: ActorId, header: &'a Header) -> Self {
+        Self { inner, actor, from: Caller::Own(header.parent.as_ref()) }
     }
 
     /// Reports a call that is refused on its way from a gateway, or a subscription.
@@ -292,15 +325,17 @@ impl<'a> Served<'a> {
             return;
         }
         let limit = if has_begun { &log.failed } else { &log.refused };
-        let is_rate_limit = error.retry_after().is_some();
-        let Some(line) = limit.admit((ErrorType::of(error).name(), is_rate_limit)) else { return };
-        let cause = cause_of(error, self.from, "the caller's error");
-        let identity = self.from.and_then(|link| link.identity.get());
+        let Some(line) = limit.admit((error.variant_name(), error.code())) else { return };
+        let (link, remote) = match self.from {
+            Caller::Peer(link) => (Some(link), link.identity.get().map(|peer| peer.remote().to_string())),
+            Caller::Own(scope) => (None, scope.and_then(CallScope::peer).map(|client| client.address().to_owned())),
+        };
+        let cause = cause_of(error, link, "the caller's error");
         tracing::warn!(
             target: TARGET,
             method = method.name(),
             actor = %self.actor,
-            remote = identity.map(|peer| tracing::field::display(OneLine(peer.remote()))),
+            remote = remote.map(|remote| tracing::field::display(OneLine(remote))),
             error = %OneLine(cause),
             skipped = line.skipped,
             "a call {}",
@@ -346,7 +381,11 @@ impl FailureLog {
 
     /// Writes the whole text of a method's error, of which a guest or the client of a gateway gets only the beginning.
     #[cold]
-    pub(crate) fn note_shortened(&self, method: &str, whole: &str) {
+    pub(crate) fn note_shortened(&self, method: &str, class: ErrorType, whole: &str) {
+        // A fault has its own line, and any other code that the error states is quiet.
+        if class.code().is_fault() || class.stated_code().is_some() {
+            return;
+        }
         if let Some(line) = self.shortened.admit(method) {
             tracing::warn!(
                 target: TARGET,

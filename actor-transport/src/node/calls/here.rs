@@ -44,12 +44,12 @@ pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemE
         {
             let (once, result) = stored_reply(id);
             let handler =
-                NodeHandler::Recorded(method, once.clone(), OwnCall::new(&inner, target, method, header.trace()));
+                NodeHandler::Recorded(method, once.clone(), OwnCall::new(&inner, target, method, header.trace(), None));
             actor.serve(method, decoder, handler, Incoming { header, inline: false, once: Some(once) });
             return await_result(&inner, &times, result).await;
         }
         let execute = |mut handler: EncodedReply| {
-            handler.reach_actor(target, header.trace());
+            handler.reach_actor(target, header.trace(), None);
             actor.serve(method, decoder, NodeHandler::Encoded(handler), Incoming { header, inline: false, once: None })
         };
         if is_one_way {

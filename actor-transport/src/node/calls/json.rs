@@ -54,7 +54,9 @@ pub fn decode_base64(text: &str, is_strict: bool) -> Result<Vec<u8>, String> {
 #[inline(never)]
 pub(super) fn open(method: &'static MethodInfo, body: Bytes, reply: NodeReply) -> (NodeDecoder, NodeHandler) {
     let link = reply.link.clone();
+    let instance = reply.instance();
     let mut handler = EncodedReply::new(&link.inner, method, ReplyTo::Gateway(Box::new(reply)));
+    handler.instance = instance;
     handler.is_json = true;
     // The gateway passes the JSON to its client as it is.
     handler.audience = Audience::Stranger;
@@ -63,9 +65,8 @@ pub(super) fn open(method: &'static MethodInfo, body: Bytes, reply: NodeReply) -
 
 /// Sends the result of a call in JSON to the gateway's node. A method's own error is sent twice: as JSON, then in binary.
 pub(super) fn send(mut reply: NodeReply, result: EncodedResult) {
-    let is_thrown = result.is_err();
     match result {
-        Ok(Encoded { body, streams, .. }) => reply.answer(is_thrown, |out| {
+        Ok(Encoded { body, streams, .. }) => reply.answer(None, |out| {
             out.put_bytes(body);
             // `depart` adds each stream to the reply. Its result is not needed: `body` has the positions already.
             for items in streams {
@@ -74,7 +75,7 @@ pub(super) fn send(mut reply: NodeReply, result: EncodedResult) {
             Ok(())
         }),
         Err(CallError::Actor(Encoded { body, report: Some(report), .. })) => {
-            reply.answer(is_thrown, |out| {
+            reply.answer(Some(report.code), |out| {
                 out.put_bytes(report.json);
                 out.put_bytes(body);
                 Ok(())

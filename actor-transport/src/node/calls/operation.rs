@@ -236,7 +236,7 @@ pub(crate) struct Responder<R>(NodeReply, PhantomData<fn(R)>);
 impl<R: Payload> Responder<R> {
     pub(crate) fn send(mut self, result: Result<R, SystemError>) {
         match result {
-            Ok(value) => self.0.answer(false, |body| value.write(body)),
+            Ok(value) => self.0.answer(None, |body| value.write(body)),
             Err(error) => self.0.fail(error),
         }
     }

@@ -208,6 +208,11 @@ impl ItemBatch {
         }
     }
 
+    /// Returns `true` if the stream has ended with an error.
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self.items.end, Some(Err(_)))
+    }
+
     /// Adds the end of the stream.
     pub(crate) fn finish(&mut self, end: Result<(), SystemError>) {
         self.items.end = Some(end);

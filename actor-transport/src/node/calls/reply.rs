@@ -3,20 +3,20 @@
 use std::sync::Arc;
 
 use actor_core::{
-    __intercept::Observer, __spans::note_unsent, ActorId, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType,
-    Header, OnceId, OnceReply, Outcome, Postcard, ResultHandler, SystemError,
+    __intercept::Observer, __spans::note_unsent, ActorId, Code, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType,
+    Header, OnceId, OnceReply, Outcome, OwnError, Postcard, ResultHandler, SystemError,
 };
 use actor_wire::with_shortened_error;
 use bytes::Bytes;
 
 use super::{
     any_value::{Encodable, Thrown},
-    error_policy::opaque_text_of,
+    error_policy::without_type,
     failures::{CallRecord, Served, without_credential},
     passing::{Passed, noting_for},
 };
 use crate::{
-    node::PeerLink,
+    node::{PeerLink, streams::failure::report_failures},
     protocol::{InboundCall, InboundCastKey, InboundKey, RemoteMethod, Reply},
 };
 
@@ -67,9 +67,17 @@ impl NodeReply {
         self.observer = Some(observer);
     }
 
-    /// Counts the method's own error.
-    pub(crate) fn count_thrown(&mut self, class: ErrorType) {
-        self.call.threw(Served::of_peer(&self.link, self.instance), class);
+    /// Counts the method's own error, and returns its class.
+    pub(crate) fn count_thrown(&mut self, error: OwnError<'_>) -> ErrorType {
+        if self.is_one_way() {
+            self.call.set_one_way();
+        }
+        self.call.threw(Served::of_peer(&self.link, self.instance), error)
+    }
+
+    /// Returns the number of the called actor.
+    pub(super) fn instance(&self) -> u64 {
+        self.instance
     }
 
     /// Returns the call's key, if the call can be cancelled.
@@ -119,7 +127,16 @@ impl NodeReply {
     /// Sends a result that is stored, and so is encoded already.
     fn send_recorded(mut self, result: Bytes) {
         let (is_value, result) = OnceReply::split(result);
-        self.answer(!is_value, |body| {
+        let mut thrown = None;
+        if !is_value {
+            // Only interceptors need the code, and only they know the method here.
+            let code_for = |observer: &Observer| {
+                let call = observer.call();
+                ErrorType::of_encoded(call.method, call.types, &result, &self.link.context).code()
+            };
+            thrown = Some(self.observer.as_ref().map_or(Code::Unknown, code_for));
+        }
+        self.answer(thrown, |body| {
             body.put_bytes(result);
             Ok(())
         });
@@ -128,27 +145,30 @@ impl NodeReply {
     /// Answers with the method's value.
     #[inline]
     pub(crate) fn returned(mut self, value: &dyn Encodable) {
-        let thrown = false;
-        self.answer(thrown, |body| value.encode(body));
+        self.answer(None, |body| value.encode(body));
     }
 
     /// Answers with the method's own error.
-    pub(crate) fn threw(mut self, Thrown { encodable, error, class }: Thrown<'_>) {
-        self.count_thrown(class);
+    pub(crate) fn threw(mut self, Thrown { encodable, error }: Thrown<'_>) {
+        let class = self.count_thrown(error);
         // The cell has reported the error of a message.
-        if self.is_one_way() || self.link.inner.errors.allows_type(error.type_id()) {
-            let thrown = true;
+        if self.is_one_way() || self.link.inner.errors.allows_type(error.value.type_id()) {
+            let thrown = Some(class.code());
             let ((), shortened) = with_shortened_error(|| self.answer(thrown, |body| encodable.encode(body)));
             if let Some(whole) = shortened {
-                self.link.inner.failure_log.note_shortened(&self.method.name, &whole);
+                self.link.inner.failure_log.note_shortened(&self.method.name, class, &whole);
             }
         } else {
-            self.failed(SystemError::Opaque { text: opaque_text_of(error, class.name()) });
+            self.failed(without_type(error.value, class));
         }
     }
 
-    /// Answers with the value that `encode` writes: the result, or the method's own error if `thrown` is set.
-    pub(crate) fn answer(&mut self, thrown: bool, encode: impl FnOnce(&mut EncodeBuffer) -> Result<(), CodecError>) {
+    /// Answers with the value that `encode` writes: the result, or the method's own error if `thrown` has its code.
+    pub(crate) fn answer(
+        &mut self,
+        thrown: Option<Code>,
+        encode: impl FnOnce(&mut EncodeBuffer) -> Result<(), CodecError>,
+    ) {
         if matches!(self.kind, InboundKind::Cast(_)) {
             self.report(Ok(thrown));
             return self.done();
@@ -165,11 +185,14 @@ impl NodeReply {
     /// Sends a result that refers to actors or streams, or fails the call if the result could not be encoded.
     fn pass_and_send(
         &mut self,
-        thrown: bool,
+        thrown: Option<Code>,
         body: &mut EncodeBuffer,
         encoded: Result<(), CodecError>,
-        references: Option<Vec<Passed>>,
+        mut references: Option<Vec<Passed>>,
     ) {
+        if let (Some(method), Some(references)) = (self.call.method(), &mut references) {
+            report_failures(references, &self.link.inner, self.instance, method);
+        }
         let encoded = encoded.map_err(|error| format!("it could not be encoded: {error}").into());
         match encoded.and_then(|()| self.link.pass(references, body)) {
             Ok(()) => self.send(thrown, body),
@@ -216,13 +239,13 @@ impl NodeReply {
     }
 
     /// Sends an encoded result, or passes it to the `OnceReply`. The caller gets an error instead if the result is too long.
-    fn send(&mut self, thrown: bool, body: &mut EncodeBuffer) {
+    fn send(&mut self, thrown: Option<Code>, body: &mut EncodeBuffer) {
         self.answered = true;
         let key = match &self.kind {
             InboundKind::Call(key) => *key,
             InboundKind::Once(once) => {
                 body.fit(self.link.session.peek(|session| session.agreed().message_length_max));
-                once.record(!thrown, &std::mem::take(body).into_bytes());
+                once.record(thrown.is_none(), &std::mem::take(body).into_bytes());
                 return self.note_if_late();
             }
             InboundKind::Cast(_) => return,
@@ -241,7 +264,7 @@ impl NodeReply {
                 let error = failure.insert(SystemError::ReplyTooLarge { length, limit });
                 return session.reply(key, Reply::System(error.clone()));
             }
-            session.reply_with(key, thrown, body)
+            session.reply_with(key, thrown.is_some(), body)
         });
         if !is_taken {
             self.link.inner.statistics.late_reply();
@@ -275,12 +298,12 @@ impl NodeReply {
         self.call.failed(Served::of_peer(&self.link, self.instance), error);
     }
 
-    /// Tells the interceptors how the call has ended. `Ok(true)` stands for the method's own error.
+    /// Tells the interceptors how the call has ended. `Ok` has the code of the method's own error, if there is one.
     #[inline]
-    fn report(&mut self, end: Result<bool, &SystemError>) {
+    fn report(&mut self, end: Result<Option<Code>, &SystemError>) {
         let Some(observer) = self.observer.take() else { return };
         match end {
-            Ok(is_thrown) => observer.replied(is_thrown),
+            Ok(thrown) => observer.replied(thrown),
             Err(error) => observer.failed(error),
         }
     }
@@ -335,8 +358,7 @@ impl ResultHandler for NodeReply {
     }
 
     fn on_forwarded(mut self) {
-        let is_thrown = false;
-        self.report(Ok(is_thrown));
+        self.report(Ok(None));
         self.done();
     }
 

@@ -8,8 +8,8 @@ use std::{
 };
 
 use actor_core::{
-    __intercept::Interceptors, AnyResult, Awaited, AwaitedResult, BoxFuture, CallSide, CodecError, ErrorType, Header,
-    MethodInfo, NameTable, NodeId, Outcome, SystemError, catch_panic,
+    __intercept::Interceptors, __json::Piece, AnyResult, Awaited, AwaitedResult, BoxFuture, CallSide, CodecError,
+    ErrorType, Header, MethodInfo, MethodTypes, NameTable, NodeId, Outcome, SystemError, catch_panic,
 };
 use actor_wire::{IN_PAGE, forms::Refusal, now};
 use bytes::Bytes;
@@ -266,6 +266,36 @@ pub(crate) enum Reply {
     None,
 }
 
+impl Reply {
+    /// Returns the class of the method's own error, if that is the reply to this call. In a call that `is_json`, that error
+    /// follows its JSON.
+    #[inline]
+    pub(crate) fn thrown(
+        &self,
+        inner: &Arc<Inner>,
+        method: &MethodInfo,
+        types: Option<MethodTypes>,
+        is_json: bool,
+    ) -> Option<ErrorType> {
+        match self {
+            Self::OfPeer { link, body: reply @ ReplyBody::Thrown(body), structure, .. } => {
+                let json_length = if is_json { Piece::take_value(&mut &body[..]).map_or(0, <[u8]>::len) } else { 0 };
+                Some(ErrorType::of_encoded(
+                    method,
+                    types,
+                    &body.slice(json_length..),
+                    &link.context_of(reply, *structure),
+                ))
+            }
+            Self::OfThisNode { result, .. } => {
+                let error = result.as_ref().as_ref().err()?;
+                Some(ErrorType::of_encoded(method, types, &error.body, &inner.decode_context()))
+            }
+            Self::OfPeer { .. } | Self::None => None,
+        }
+    }
+}
+
 /// Waits for a reply, and decodes it into the place for its result.
 struct TypedReply<'a> {
     inner: &'a Arc<Inner>,
@@ -290,7 +320,11 @@ impl AwaitedResult<Node> for TypedReply<'_> {
             Reply::None => return Poll::Ready(Err(SystemError::Cancelled)),
         };
         let ended = decoded.map_err(|why| SystemError::BadReply { method: self.method.name().into(), why });
-        if let Some(class) = ended.as_ref().map_or_else(|error| Some(ErrorType::of(error)), |()| result.thrown()) {
+        let class = match &ended {
+            Ok(()) => result.thrown().map(|thrown| thrown.class(self.method)),
+            Err(error) => Some(ErrorType::of(error)),
+        };
+        if let Some(class) = class {
             self.inner.statistics.failed_after(self.method, CallSide::Caller, class, elapsed);
         }
         Poll::Ready(ended)

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, AnyLocal, Header, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
-use actor_wire::{Instant, compression::Compression, now};
+use actor_wire::{Instant, compression::Compression, forms, now};
 use bytes::Bytes;
 
 use super::{
@@ -123,8 +123,8 @@ impl PeerRequests {
             _ => error,
         })?;
         if actor.is_local_only() {
-            let why = format!("actor {} is closed to other nodes", ActorId::new(self.inner.id, instance)).into();
-            return Err(SystemError::Unauthorized { why });
+            let why = format!("actor {} is closed to other nodes", ActorId::new(self.inner.id, instance));
+            return Err(forms::forbidden(&why));
         }
         // A name may have another actor by the next call.
         if self.inner.kept.is_name_number(instance) {

@@ -3,6 +3,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use actor_core::{ActorId, AnyLocal, EncodeBuffer, NodeId, SystemError};
+use actor_wire::forms;
 
 use crate::{
     node::{
@@ -30,7 +31,7 @@ impl PeerLink {
     #[cold]
     pub(crate) fn lacks_trust(&self, what: &str) -> SystemError {
         let why = format!("{what}: guests may only look up, call and watch actors; {}", self.inner.cure_of_trust());
-        SystemError::Unauthorized { why: why.into() }
+        forms::forbidden(&why)
     }
 
     /// Returns `true` if the peer may call and watch this actor of the node.

@@ -40,8 +40,8 @@ pub(crate) async fn let_in(
     actor: Option<&AnyLocal<Node>>,
 ) -> Result<LetIn, SystemError> {
     let method = call.method;
-    let served = Served { inner, actor: call.target, from: None };
     let arrived = header.clone();
+    let served = Served::of_own(inner, call.target, &arrived);
     let passed = pass(inner, call, header, actor).await;
     passed.inspect_err(|error| served.refuse(method, &arrived, error))
 }

@@ -10,7 +10,7 @@ use std::{
 
 use actor_core::{
     __intercept::{Attempt, InterceptedCall, Interceptors, Observer, Repeats, Step},
-    ActorId, Header, Inherited, MethodInfo, SystemError,
+    ActorId, Code, ErrorType, Header, Inherited, MethodInfo, SystemError,
 };
 use tracing::Instrument as _;
 
@@ -18,18 +18,15 @@ use super::{
     lines::{LAST_GATE, LineKey},
     passage::{Order, Passage},
 };
-use crate::{
-    node::{
-        Inner, Node,
-        calls::{
-            here::run_here,
-            request::{KeptArguments, Request},
-            send::{Reply, Replying, Sending, count_failed_call, failed},
-        },
-        forwarder::may_wait,
-        runtimes::runtime_has_ended,
+use crate::node::{
+    Inner, Node,
+    calls::{
+        here::run_here,
+        request::{KeptArguments, Request},
+        send::{Reply, Replying, Sending, count_failed_call, failed},
     },
-    protocol::ReplyBody,
+    forwarder::may_wait,
+    runtimes::runtime_has_ended,
 };
 
 /// A call in the interceptors of its reference. `T` is the result of an attempt, and `F` its future.
@@ -37,14 +34,16 @@ pub(crate) struct LeavingCall<T, F, S> {
     passage: Passage,
     /// Makes one attempt, with the header that the interceptors have made.
     send: S,
-    /// Returns `true` for a result that is the method's own error.
-    is_thrown: fn(&T) -> bool,
+    code_of: CodeOf<T>,
     running: Option<(F, Observer)>,
     /// The result of the latest attempt that has had one.
     result: Option<T>,
     /// The method under which a failure has to be counted. An attempt counts itself, so this is `None` after the first.
     uncounted: Option<&'static MethodInfo>,
 }
+
+/// Returns the code of a result that is the method's own error.
+type CodeOf<T> = fn(&T, &Arc<Inner>, &InterceptedCall) -> Option<Code>;
 
 /// Sends a request through the interceptors of its reference.
 #[inline(never)]
@@ -80,7 +79,7 @@ pub(crate) fn send(node: Node, interceptors: Arc<Interceptors>, request: Request
         passage.count();
     }
     let counted = (!is_one_way).then_some(method);
-    Box::pin(LeavingCall::of(passage, move |header| attempt(&node, &request, header), is_thrown, counted).run())
+    Box::pin(LeavingCall::of(passage, move |header| attempt(&node, &request, header), code_of, counted).run())
 }
 
 /// Returns the line of a request. Each reference has its own, so that its interceptors can call the same actor through another.
@@ -114,12 +113,9 @@ fn attempt(node: &Node, request: &Request<KeptArguments>, header: Header) -> Sen
     node.send(request, Waker::noop())
 }
 
-fn is_thrown(reply: &Reply) -> bool {
-    match reply {
-        Reply::OfPeer { body, .. } => matches!(body, ReplyBody::Thrown(_)),
-        Reply::OfThisNode { result, .. } => result.is_err(),
-        Reply::None => false,
-    }
+fn code_of(reply: &Reply, inner: &Arc<Inner>, call: &InterceptedCall) -> Option<Code> {
+    let is_json = false;
+    reply.thrown(inner, call.method, call.types, is_json).map(ErrorType::code)
 }
 
 impl<T, F, S> LeavingCall<T, F, S>
@@ -130,13 +126,13 @@ where
 {
     /// Prepares a request of the node that stands for a call, and keeps no order.
     pub(crate) fn unordered(inner: &Arc<Inner>, call: InterceptedCall, header: Header, send: S) -> Box<Self> {
-        Self::of(Passage::new(inner, call, header, None), send, |_| false, None)
+        Self::of(Passage::new(inner, call, header, None), send, |_, _, _| None, None)
     }
 
     /// Returns a box, because the call is large, and may move to a task.
     #[inline]
-    fn of(passage: Passage, send: S, is_thrown: fn(&T) -> bool, uncounted: Option<&'static MethodInfo>) -> Box<Self> {
-        Box::new(Self { passage, send, is_thrown, running: None, result: None, uncounted })
+    fn of(passage: Passage, send: S, code_of: CodeOf<T>, uncounted: Option<&'static MethodInfo>) -> Box<Self> {
+        Box::new(Self { passage, send, code_of, running: None, result: None, uncounted })
     }
 
     /// Returns the result of the call.
@@ -214,7 +210,8 @@ where
         let Some((_, observer)) = self.running.take() else { return };
         match result {
             Ok(result) => {
-                observer.replied((self.is_thrown)(&result));
+                let thrown = (self.code_of)(&result, &self.passage.inner, observer.call());
+                observer.replied(thrown);
                 self.result = Some(result);
             }
             Err(error) => observer.failed(&error),

@@ -251,6 +251,11 @@ impl PeerLink {
         !self.is_closed() && (is_busy || self.serves_calls() || self.watches.waiting() > 0)
     }
 
+    /// Returns `true` if the link is in use, or if one of the two nodes has references to the other's actors.
+    pub(crate) fn is_needed(&self) -> bool {
+        self.is_in_use() || self.inner.lent.has(self.key()) || self.inner.held.has_from(self.key())
+    }
+
     /// Returns `true` if this node has references that the peer has sent, or if a stream is open.
     pub(crate) fn has_references_or_streams(&self) -> bool {
         !self.inner.held.from(self.key()).is_empty() || self.session.peek(Session::stats).streams > 0
@@ -436,19 +441,20 @@ impl PeerLink {
 
     /// Checks the peer's trust, and calls the `authorize` hook. No hook gives a guest more than what is `public`.
     pub(crate) fn authorize(&self, method: &MethodInfo, public: bool) -> Result<(), SystemError> {
-        // Each arm either allows the method, or gives the text that follows its name in the error.
-        let why = match (self.identity.get(), &self.inner.authorize) {
-            (None, _) => "",
-            _ if !public && !self.is_trusted() => return Err(self.lacks_trust(method.name())),
+        match (self.identity.get(), &self.inner.authorize) {
+            (None, _) => Err(forms::forbidden(method.name())),
+            _ if !public && !self.is_trusted() => Err(self.lacks_trust(method.name())),
             // A panic must not end the task that serves all calls of this peer.
             (Some(peer), Some(authorize)) => match catch_panic(|| authorize(peer, method)) {
-                Ok(true) => return Ok(()),
-                Ok(false) => "",
-                Err(_) => ": the `authorize` hook of the node asked has panicked",
+                Ok(true) => Ok(()),
+                Ok(false) => Err(forms::forbidden(method.name())),
+                Err(_) => {
+                    let why = format!("{}: the `authorize` hook of the node asked has panicked", method.name());
+                    Err(forms::forbidden(&why))
+                }
             },
-            (Some(_), None) => return Ok(()),
-        };
-        Err(SystemError::Unauthorized { why: format!("{}{why}", method.name()).into() })
+            (Some(_), None) => Ok(()),
+        }
     }
 
     /// Returns what an extension keeps for this link. It is created on first use.

@@ -1,5 +1,6 @@
 //! Streams of items, and publishers.
 
+pub(crate) mod failure;
 mod other_systems;
 pub(crate) mod publisher;
 pub(crate) mod remote;

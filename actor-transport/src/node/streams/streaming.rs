@@ -1,7 +1,7 @@
 //! Streams as arguments and results.
 
 use std::{
-    any::{Any, type_name},
+    any::type_name,
     fmt::{self, Display},
     future::poll_fn,
     mem,
@@ -13,7 +13,9 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use actor_core::{__streams, CodecError, Follows, Inherited, Postcard, SystemError, Trial};
+use actor_core::{
+    __spans::span_of_method, __streams, CodecError, Follows, Inherited, OwnError, Postcard, SystemError, Trial,
+};
 use actor_wire::{
     lock,
     runtime::{IN_PAGE, coop},
@@ -24,8 +26,10 @@ use serde::{
     de::{DeserializeOwned, Error as _},
     ser::Error as _,
 };
+use tracing::Span;
 
 use super::{
+    failure::end_with,
     other_systems::{ON_OTHER_SYSTEM, ReceivedItems, read_place},
     remote::{DecodeItems, Reading, StreamTicket, note_endless},
 };
@@ -52,7 +56,8 @@ use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_stran
 ///
 /// # Metadata
 /// The calls and messages that a stream makes carry the [metadata](actor_core::Call::metadata) and the trace of the method
-/// that has created it. They do not have its deadline.
+/// that has created it. They do not have its deadline. The source is polled in that method's span, which stays open until the
+/// stream ends.
 ///
 /// # Shutdown
 /// If the source's node [shuts down](crate::Node::shutdown), a stream to another node has the drain time to finish.
@@ -152,6 +157,10 @@ impl<T> Streaming<T> {
     /// Creates a stream that ends with the first error of `stream`.
     ///
     /// The reader gets the error as [`SystemError::Opaque`], with its text. A [`SystemError`] is passed on as it is.
+    ///
+    /// The error counts for the method that has returned the stream, and its [code](SystemError::code) is `Internal`. It keeps
+    /// the code from its impl of [`Coded`](actor_core::Coded) if any distributed method returns that type of error. So let the
+    /// method return `Result<Streaming<T>, E>`.
     pub fn from_results<E: Display + 'static>(stream: impl Stream<Item = Result<T, E>> + Send + 'static) -> Self {
         Self::of(Items::Results(inheriting(FallibleStream { stream: Box::pin(stream), is_endless: false })))
     }
@@ -438,15 +447,19 @@ impl<T> Stream for ReadyItems<T> {
     }
 }
 
-/// A stream that is polled with the metadata and the trace of the method that has created it.
-struct Inheriting<S>(Pin<Box<S>>, Inherited);
+/// A stream that is polled with the metadata, the trace and the span of the method that has created it.
+struct Inheriting<S> {
+    stream: Pin<Box<S>>,
+    inherited: Option<Inherited>,
+    span: Option<Box<Span>>,
+}
 
 /// Boxes a stream, together with what the running method passes on.
 fn inheriting<S: Stream + Send + 'static>(stream: S) -> Boxed<S::Item> {
     let stream = Box::pin(stream);
-    match Inherited::current() {
-        Some(inherited) => Box::pin(Inheriting(stream, inherited)),
-        None => stream,
+    match (Inherited::current(), span_of_method()) {
+        (None, None) => stream,
+        (inherited, span) => Box::pin(Inheriting { stream, inherited, span }),
     }
 }
 
@@ -454,7 +467,9 @@ impl<S: Stream> Stream for Inheriting<S> {
     type Item = S::Item;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<S::Item>> {
-        let Self(stream, inherited) = self.get_mut();
+        let Self { stream, inherited, span } = self.get_mut();
+        let _entered = span.as_deref().map(Span::enter);
+        let Some(inherited) = inherited else { return stream.as_mut().poll_next(cx) };
         let mut next = Poll::Pending;
         inherited.enter(&mut || next = stream.as_mut().poll_next(cx));
         next
@@ -475,11 +490,6 @@ impl<T, E: Display + 'static, S: Stream<Item = Result<T, E>>> Stream for Fallibl
             note_endless();
         }
         let next = ready!(self.stream.as_mut().poll_next(cx));
-        Poll::Ready(next.map(|item| {
-            item.map_err(|error| match (&error as &dyn Any).downcast_ref::<SystemError>() {
-                Some(error) => error.clone(),
-                None => SystemError::Opaque { text: error.to_string().into() },
-            })
-        }))
+        Poll::Ready(next.map(|item| item.map_err(|error| end_with(OwnError::of(&error), &error))))
     }
 }

@@ -7,7 +7,7 @@ use actor_core::{
     ThrownOf,
 };
 use actor_entity::{Cursor, Follower, UNLOADED};
-use actor_wire::forms::USER;
+use actor_wire::{forms, forms::USER};
 use futures_util::{FutureExt as _, stream};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
@@ -231,7 +231,7 @@ where
             CallError::System(error) => error,
             CallError::Actor(_) => {
                 let why = format!("`{}` has failed when it was called to resume its stream", M::INFO.name());
-                SystemError::Unauthorized { why: why.into() }
+                forms::forbidden(&why)
             }
         })
     }

@@ -17,7 +17,7 @@ use crate::{
         calls::{
             admission::{UNKNOWN_METHOD, admit_subscription, renamed},
             arguments::NodeDecoder,
-            failures::Served,
+            failures::{Caller, Served},
             operation::{Handler, ReadHeader},
             reply::NodeReply,
         },
@@ -120,7 +120,7 @@ impl Subscriber<'_> {
         let mut header = self.header.clone();
         let admitted = admit_subscription(self.link, method, &mut header);
         if let Err(refusal) = &admitted {
-            Served { inner, actor: self.id.actor_id(), from: Some(self.link) }.refuse(method, &header, refusal);
+            Served { inner, actor: self.id.actor_id(), from: Caller::Peer(self.link) }.refuse(method, &header, refusal);
         }
         let user = admitted.map_err(|refusal| renamed(refusal, method, &self.name_of_method()))?;
         if !inner.intercepting.is_used() {

@@ -1,12 +1,12 @@
 //! Finds the servers behind one address, such as that of a load balancer.
 //!
 //! Each dial there *draws* a server, which is known by its node's id. The draws are frequent after a server has come or gone,
-//! and become rare once they find nothing new.
+//! and become rare once they find nothing new. A server that is no longer drawn was put into maintenance, and is given up.
 
 use std::{sync::Arc, time::Duration};
 
 use actor_core::SystemError;
-use actor_wire::{after, now};
+use actor_wire::{Instant, after, later, now};
 
 use super::random::Random;
 use crate::{
@@ -31,6 +31,10 @@ const QUICK_ROUNDS: u32 = 5;
 const URGENT_DIALS: usize = 32;
 /// A draw begins no dial after this time, so that it fails soon if all of them hang.
 const DIALING_TIME: Duration = Duration::from_secs(2);
+
+/// A server is given up if it was not drawn for this long, while the others were drawn `ABSENCE_ROUNDS` times each.
+const ABSENCE_TIME: Duration = Duration::from_secs(60);
+const ABSENCE_ROUNDS: usize = 8;
 
 /// Says when and how an endpoint is drawn from again.
 pub(super) struct Draws {
@@ -63,6 +67,25 @@ pub(super) struct Draw {
 pub(super) struct Drawn {
     /// `None` for this node itself.
     pub(super) link: Option<Arc<PeerLink>>,
+}
+
+/// For how long the draws have not led to a server.
+pub(super) struct Absence {
+    drawn_at: Instant,
+    /// The draws that have led to other servers since then. There are none while the balancer is down, or the reference unused.
+    draws: usize,
+}
+
+impl Absence {
+    pub(super) fn new() -> Self {
+        Self { drawn_at: now(), draws: 0 }
+    }
+
+    /// Counts a draw of another one of that many `servers`. Returns `true` if this one is to be given up.
+    pub(super) fn extend(&mut self, servers: usize) -> bool {
+        self.draws += 1;
+        self.draws >= ABSENCE_ROUNDS * servers && now() >= later(self.drawn_at, ABSENCE_TIME)
+    }
 }
 
 impl Draws {

@@ -1,12 +1,12 @@
 //! Knows what has answered at each address of a role, and what to probe next. It does no I/O.
 
-use std::{mem, time::Duration};
+use std::{mem, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, NodeId, SystemError};
 use actor_wire::{later, now};
 
 use super::{
-    behind::{Draw, Drawn, Draws},
+    behind::{Absence, Draw, Drawn, Draws},
     counts::ReplicaCounts,
     entry::{Entry, EntryKind, EntryState},
     outage::Report,
@@ -22,6 +22,7 @@ use crate::{
         role::Role,
     },
     node::{
+        PeerLink,
         connect::{backoff, balanced::Reached, known_addresses::Endpoint},
         forwarder::{RENEWAL_TIME, RequestKind},
     },
@@ -36,6 +37,8 @@ pub(super) struct Directory {
     entries: Vec<Entry>,
     /// The probes that have begun here, and still need their tasks.
     begun: Vec<Probe>,
+    /// The connections of the entries that were removed, and that still need a task to close them.
+    released: Vec<Arc<PeerLink>>,
     /// Number of probes that have ended.
     probes_ended: u64,
     /// Set when the result of `servers` may have changed.
@@ -65,6 +68,7 @@ impl Directory {
             hosts: Vec::new(),
             entries: Vec::new(),
             begun: Vec::new(),
+            released: Vec::new(),
             probes_ended: 0,
             has_changed: false,
             random,
@@ -76,7 +80,7 @@ impl Directory {
     /// Replaces the addresses. What is known of those that stay is kept.
     pub(super) fn set_addresses(&mut self, addresses: &[Address]) {
         self.hosts.retain(|host| addresses.contains(&host.address));
-        self.entries.retain(|entry| addresses.contains(&entry.endpoint.address));
+        self.remove(|entry| !addresses.contains(&entry.endpoint.address));
         for address in addresses {
             if self.hosts.iter().all(|host| host.address != *address) {
                 self.hosts.push(Host { address: address.clone(), schedule: Schedule::new() });
@@ -232,7 +236,7 @@ impl Directory {
             host.schedule.end(self.probes_ended, RESOLVE_INTERVAL);
         }
         let has_had_server = self.entries.iter().any(|entry| is_of_host(entry) && entry.actor.is_some());
-        self.entries.retain(|entry| !is_of_host(entry) || endpoints.contains(&entry.endpoint));
+        self.remove(|entry| is_of_host(entry) && !endpoints.contains(&entry.endpoint));
         for endpoint in endpoints {
             if self.position(&endpoint, None).is_some() {
                 continue;
@@ -302,7 +306,8 @@ impl Directory {
             }
         };
         let is_unconnected = matches!(reached, Reached::Unconnected);
-        let new = Drawn::of(reached).filter(|new| connected().all(|known| known != new));
+        let drawn = Drawn::of(reached);
+        let new = drawn.clone().filter(|new| connected().all(|known| known != new));
         let front = &mut self.entries[index];
         let draws = front.draws()?;
         if new.is_some() {
@@ -320,7 +325,7 @@ impl Directory {
         }
         let report = front.outage.end();
         if let Some(new) = new {
-            let mut entry = Entry::new(endpoint.clone(), EntryKind::Behind(new));
+            let mut entry = Entry::new(endpoint.clone(), EntryKind::Behind(new, Absence::new()));
             // In a rollout, a balancer may lead to a server before that has registered its actor.
             if has_server {
                 entry.outage.plan();
@@ -328,7 +333,35 @@ impl Directory {
             entry.probe(Pace::Shared, &mut self.begun);
             self.entries.push(entry);
         }
+        if let Some(drawn) = drawn {
+            self.give_up_absent(endpoint, &drawn, count);
+        }
         report
+    }
+
+    /// Notes that a dial has led to `drawn`, and to none of the other `servers`. Gives up those that it has missed for long.
+    fn give_up_absent(&mut self, endpoint: &Endpoint, drawn: &Drawn, servers: usize) {
+        let is_up = self
+            .entries
+            .iter()
+            .any(|entry| entry.drawn() == Some(drawn) && entry.answer().is_some_and(Answer::is_ready));
+        self.remove(|entry| match &mut entry.kind {
+            EntryKind::Behind(server, absence) if server == drawn => {
+                *absence = Absence::new();
+                false
+            }
+            // Each IP address of a balancer may lead to other servers.
+            EntryKind::Behind(_, absence) if is_up && entry.endpoint == *endpoint => absence.extend(servers),
+            _ => false,
+        });
+    }
+
+    /// Removes entries, and releases their connections.
+    fn remove(&mut self, mut is_removed: impl FnMut(&mut Entry) -> bool) {
+        for entry in self.entries.extract_if(.., |entry| is_removed(entry)) {
+            self.released.extend(entry.link().cloned());
+            self.has_changed = true;
+        }
     }
 
     /// Drops each answer for which `is_outdated` returns `true`. Those servers are asked again.
@@ -392,6 +425,15 @@ impl Directory {
 
     pub(super) fn probes_ended(&self) -> u64 {
         self.probes_ended
+    }
+
+    pub(super) fn take_released(&mut self) -> Vec<Arc<PeerLink>> {
+        mem::take(&mut self.released)
+    }
+
+    /// Returns the connections to the servers that were drawn.
+    pub(super) fn drawn_links(&self) -> Vec<Arc<PeerLink>> {
+        self.entries.iter().filter_map(|entry| entry.drawn()?.link.clone()).collect()
     }
 
     pub(super) fn take_probes(&mut self) -> Vec<Probe> {

@@ -23,6 +23,7 @@ use super::{
     fleet::{Fleet, Gathering, Job},
     outage::Report,
     probes::{self, Demand, Miss, Probe},
+    release::close_when_unused,
 };
 use crate::{
     Address,
@@ -69,6 +70,14 @@ impl Replicas {
         self.role.set_addresses(addresses);
         self.change(|fleet| fleet.set_addresses(&self.role, addresses));
         self.probed.notify_waiters();
+    }
+
+    /// Closes the connections to the servers behind a balancer, unless something else uses them. The program knows none of those.
+    pub(in crate::extensions::services) fn release_drawn(&self) {
+        let links = self.fleet().directory.drawn_links();
+        for link in links {
+            self.role.inner.clone().run_until_closed(|_| close_when_unused(link));
+        }
     }
 
     /// Locks the fleet. Its directory must be changed only through `change`.
@@ -212,6 +221,7 @@ impl Replicas {
             let task: BoxFuture<'static, ()> = match job {
                 Job::Upkeep => Box::pin(keep_up(Arc::downgrade(self))),
                 Job::Probe(probe) => Box::pin(self.clone().probe(probe)),
+                Job::Release(link) => Box::pin(close_when_unused(link)),
                 Job::Gather(gathering, time) => Box::pin(self.clone().gather(gathering, time)),
             };
             self.role.inner.clone().run_until_closed(|_| task);

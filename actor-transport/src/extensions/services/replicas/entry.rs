@@ -1,11 +1,11 @@
 //! What is known of one endpoint, or of one server behind it.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use actor_core::{ActorId, NodeId, Pauses, SystemError};
 
 use super::{
-    behind::{Drawn, Draws},
+    behind::{Absence, Drawn, Draws},
     outage::Outage,
     probes::Probe,
     schedule::Schedule,
@@ -15,7 +15,7 @@ use crate::{
         look_up::{Answer, Pace},
         role::Role,
     },
-    node::connect::known_addresses::Endpoint,
+    node::{PeerLink, connect::known_addresses::Endpoint},
 };
 
 /// How often the upkeep asks at an endpoint that has failed.
@@ -38,7 +38,7 @@ pub(super) enum EntryKind {
     /// The endpoint has several servers behind it. This entry never has an answer: each server gets an entry of its own.
     Front(Draws),
     /// A server behind the endpoint. It cannot be dialed, so its entry ends with its connection.
-    Behind(Drawn),
+    Behind(Drawn, Absence),
 }
 
 pub(super) enum EntryState {
@@ -74,7 +74,15 @@ impl Entry {
     }
 
     pub(super) fn drawn(&self) -> Option<&Drawn> {
-        if let EntryKind::Behind(drawn) = &self.kind { Some(drawn) } else { None }
+        if let EntryKind::Behind(drawn, _) = &self.kind { Some(drawn) } else { None }
+    }
+
+    /// Returns the connection to the entry's server, if it has one.
+    pub(super) fn link(&self) -> Option<&Arc<PeerLink>> {
+        match self.drawn() {
+            Some(drawn) => drawn.link.as_ref(),
+            None => self.answer()?.link.as_ref(),
+        }
     }
 
     pub(super) fn draws(&mut self) -> Option<&mut Draws> {

@@ -3,7 +3,7 @@
 //! The first server to answer would get all requests that have waited, and so would the only one left from before a pause.
 //! So requests wait for a moment while further answers are expected. This is a *gathering*.
 
-use std::{mem, time::Duration};
+use std::{mem, sync::Arc, time::Duration};
 
 use actor_core::NodeId;
 use actor_wire::{Instant, later, now};
@@ -19,7 +19,10 @@ use super::{
 use crate::{
     Address,
     extensions::services::role::Role,
-    node::forwarder::{Destination, RequestKind},
+    node::{
+        PeerLink,
+        forwarder::{Destination, RequestKind},
+    },
 };
 
 /// The upkeep ends this long after the last request.
@@ -54,6 +57,8 @@ pub(super) enum Job {
     /// Calls [`Fleet::keep_up`] regularly.
     Upkeep,
     Probe(Probe),
+    /// Closes a connection that the fleet no longer uses.
+    Release(Arc<PeerLink>),
     /// Ends a gathering when no more answers are expected, or after this time.
     Gather(Gathering, Duration),
 }
@@ -188,6 +193,9 @@ impl Fleet {
     pub(super) fn take_jobs(&mut self) -> Vec<Job> {
         for probe in self.directory.take_probes() {
             self.jobs.push(Job::Probe(probe));
+        }
+        for link in self.directory.take_released() {
+            self.jobs.push(Job::Release(link));
         }
         mem::take(&mut self.jobs)
     }

@@ -8,6 +8,7 @@
 //! | `directory.rs`, `entry.rs` | know what has answered at each address, and what to probe next |
 //! | `probes.rs` | resolves a host name, or asks the server at an endpoint: both are *probes* |
 //! | `behind.rs` | finds the servers behind one address, with a third kind of probe |
+//! | `release.rs` | closes the connection to a server that is no longer used |
 //! | `schedule.rs` | says when one probe is repeated |
 //! | `balancer.rs` | chooses a server |
 //! | `cost.rs` | says what a call costs at one server |
@@ -29,6 +30,7 @@ mod fleet;
 mod outage;
 mod probes;
 mod random;
+mod release;
 mod request;
 mod schedule;
 

@@ -5,7 +5,7 @@
 
 use std::{future::pending, pin::Pin, sync::Arc, task::Waker, time::Duration};
 
-use actor_core::{ActorId, Header, NodeId, Outcome, Pauses, SystemError};
+use actor_core::{ActorId, Code, Header, NodeId, Outcome, Pauses, SystemError};
 use actor_wire::{Instant, OnDrop, after, forms::Refusal, now, now_or_never};
 
 use super::{cost::Verdict, directory::Wanted, driver::Replicas};
@@ -19,7 +19,6 @@ use crate::{
         forwarder::{Destination, RequestKind, count_result},
         runtimes::before,
     },
-    protocol::ReplyBody,
 };
 
 /// A caller that gives up within this time says nothing about the server.
@@ -273,23 +272,32 @@ impl<'a> Attempts<'a> {
     }
 
     fn judge(&self, attempt: &Attempt) -> Verdict {
-        let (is_value, elapsed) = match attempt {
-            Attempt::Ended(Ok(Reply::OfPeer { body, elapsed, .. })) => (matches!(body, ReplyBody::Value(_)), *elapsed),
-            Attempt::Ended(Ok(Reply::OfThisNode { result, elapsed })) => (result.is_ok(), *elapsed),
+        let (reply, elapsed) = match attempt {
+            Attempt::Ended(Ok(reply @ (Reply::OfPeer { elapsed, .. } | Reply::OfThisNode { elapsed, .. }))) => {
+                (reply, *elapsed)
+            }
             Attempt::Ended(Ok(Reply::None)) => return Verdict::Accepted,
             Attempt::Ended(Err(error)) => return self.judge_failure(error),
             Attempt::TakenBack => return Verdict::Refused,
         };
         // `elapsed` includes the wait for a server, and the earlier attempts.
         let time = if self.sent_at.is_some() { self.waited() } else { elapsed };
-        if is_value { Verdict::Replied(time) } else { Verdict::Failed(time) }
+        // An error that states no code may be a fault, too.
+        match reply.thrown(
+            &self.replicas.role.inner,
+            self.request.method,
+            self.request.types,
+            self.request.header.is_json(),
+        ) {
+            Some(thrown) if thrown.stated_code().is_none_or(Code::is_fault) => Verdict::Failed(time),
+            _ => Verdict::Replied(time),
+        }
     }
 
     #[cold]
     fn judge_failure(&self, error: &SystemError) -> Verdict {
         match error {
-            _ if error.retry_after().is_some() => Verdict::Neutral,
-            SystemError::Overloaded { .. } => Verdict::Refused,
+            SystemError::Overloaded { .. } if may_succeed_elsewhere(error) => Verdict::Refused,
             SystemError::Deadline { .. } => self.judge_silence(),
             // The directory deals with a server that is gone, and one that lacks a method still serves the others.
             _ if may_succeed_elsewhere(error) => Verdict::Neutral,
