@@ -16,11 +16,8 @@ use tokio::{sync::watch, time::error::Elapsed};
 use tonic::Code;
 
 use crate::{
-    catalog::{
-        failure::{ErrorForm, Failure},
-        options::Options,
-    },
-    http::json::FORMS,
+    catalog::{failure::Failure, options::Options},
+    http::json::{FORMS, Layout},
     server::shared::Shared,
 };
 
@@ -58,7 +55,7 @@ impl Encoding {
 pub(crate) async fn call(
     shared: &Shared,
     actor: &NamedActor,
-    (method, error_form): (&'static MethodInfo, &ErrorForm),
+    (method, error_layout): (&'static MethodInfo, &Layout),
     arguments: Encoded,
     encoding: Encoding,
     options: &Options,
@@ -74,7 +71,7 @@ pub(crate) async fn call(
         let until_end = Box::pin(async {
             tokio::select! {
                 result = called => Ok(result),
-                () = shared.stopping() => Err(Failure::from(SystemError::ShuttingDown)),
+                () = shared.stopping() => Err(Failure::new(Code::Unknown, "the server is shutting down")),
                 end = poll_fn(|cx| options.lease.as_ref().map_or(Poll::Pending, |lease| lease.poll_end(cx))) => Err(end),
             }
         });
@@ -89,7 +86,7 @@ pub(crate) async fn call(
             }
             Ok(result)
         }
-        Err(CallError::Actor(error)) => Err(Failure::of_method(error, error_form, options.style)),
+        Err(CallError::Actor(error)) => Err(Failure::of_method(error, error_layout, options.style)),
         Err(CallError::System(error)) if OnceId::is_reused_key(&error) => {
             let why = "this `Idempotency-Key` was used before, with another method or other arguments";
             Err(Failure::new(Code::InvalidArgument, why)

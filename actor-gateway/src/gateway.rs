@@ -258,6 +258,18 @@ impl Gateway {
         self
     }
 
+    /// Names the header in which clients send their token, such as `api-key`. A request without it may still send
+    /// `Authorization: Bearer <token>`.
+    ///
+    /// The token is the call's credential for interceptors, and counts for [`bearer_token`](Self::bearer_token) and
+    /// [`admit`](Self::admit). Unlike the value of a [passed header](Self::pass_header), it reaches neither the method nor its calls.
+    #[doc(alias = "api_key")]
+    #[must_use]
+    pub fn credential_header(mut self, name: &str) -> Self {
+        self.settings.access.credential_header = Some(name.to_ascii_lowercase().into());
+        self
+    }
+
     /// Sets a function that decides which methods a client may call. It receives the client, the name under which the actor
     /// is registered, and the method.
     ///
@@ -297,13 +309,12 @@ impl Gateway {
         self
     }
 
-    /// Chooses the status codes for the errors of type `E` that methods return. Call it once for each type.
+    /// Chooses the status for the errors of type `E` that methods return, with its message and headers. Call it once for each type.
     ///
-    /// Without a status, an error is `FAILED_PRECONDITION` in gRPC, and 422 in HTTP. The same holds if `choose` returns
-    /// `None` or panics. It runs on the gateway's node, wherever the actor lives.
+    /// Without this, the status follows from the error's [code](actor_core::Coded). The same holds if `choose` returns `None` or
+    /// panics. It runs on the gateway's node, wherever the actor lives, and changes neither the log nor the metrics.
     ///
-    /// It also applies to a `CallError<E>` that a method passes on. Without a status, a system's error that a method passes
-    /// on is 504 after a deadline, and 503 if the other actor is out of reach.
+    /// It also applies to a `CallError<E>` that a method passes on.
     ///
     /// With [`SystemError`](actor_core::SystemError) as the type, it also applies to errors that end returned streams.
     ///
@@ -501,6 +512,7 @@ impl Gateway {
         if settings.access.has_empty_token() {
             return Err(GatewayError::EmptyToken);
         }
+        check_credential_header(&settings)?;
         if let Some(origin) = settings.access.bad_site() {
             return Err(GatewayError::Origin { origin: origin.into() });
         }
@@ -522,6 +534,18 @@ impl Gateway {
         shared.counters.note_start(&REFUSALS);
         Ok(shared)
     }
+}
+
+fn check_credential_header(settings: &Settings) -> Result<(), GatewayError> {
+    let Some(name) = &settings.access.credential_header else { return Ok(()) };
+    let refusal = |why: &str| Err(GatewayError::CredentialHeader { name: name.to_string(), why: why.into() });
+    if axum::http::HeaderName::try_from(&**name).is_err() {
+        return refusal("it is not the name of a header");
+    }
+    if settings.passed.contains(name) {
+        return refusal("`pass_header` names it, too, so nested calls would pass the credential on");
+    }
+    Ok(())
 }
 
 /// Finds spelling mistakes in the lists of methods. One in a name would leave all methods of the actor exposed.
@@ -626,6 +650,14 @@ pub enum GatewayError {
     /// The certificate or its key cannot be used.
     #[error("the gateway's certificate cannot be used: {why}")]
     Certificate {
+        /// The reason, in words.
+        why: String,
+    },
+    /// The name that was passed to [`Gateway::credential_header`] cannot be used.
+    #[error("{name:?} cannot have the credential: {why}")]
+    CredentialHeader {
+        /// The name, in lower case.
+        name: String,
         /// The reason, in words.
         why: String,
     },

@@ -2,7 +2,9 @@
 
 use std::{any::Any, sync::Arc};
 
-use actor_core::{CallError, catch_panic};
+use actor_core::{CallError, SystemError, catch_panic};
+use actor_transport::__private::text_for_stranger;
+use actor_wire::returned_code;
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use tonic::Code;
 
@@ -43,7 +45,7 @@ impl ErrorStatus {
         ALREADY_EXISTS AlreadyExists CONFLICT "What was to be created exists already (409).",
         PERMISSION_DENIED PermissionDenied FORBIDDEN "The client may not do this (403).",
         RESOURCE_EXHAUSTED ResourceExhausted TOO_MANY_REQUESTS "A quota is used up (429).",
-        FAILED_PRECONDITION FailedPrecondition UNPROCESSABLE_ENTITY "The state does not allow this (422). The default.",
+        FAILED_PRECONDITION FailedPrecondition UNPROCESSABLE_ENTITY "The state does not allow this (422).",
         ABORTED Aborted CONFLICT "Another operation has interfered (409).",
         OUT_OF_RANGE OutOfRange BAD_REQUEST "An argument is beyond what is valid at the moment (400).",
         UNIMPLEMENTED Unimplemented NOT_IMPLEMENTED "The operation is not supported (501).",
@@ -89,6 +91,25 @@ impl ErrorStatus {
         }
         self
     }
+}
+
+impl From<actor_core::Code> for ErrorStatus {
+    fn from(code: actor_core::Code) -> Self {
+        Self::grpc(code.into())
+    }
+}
+
+/// The status for a method that has failed because a call of its own has: 504 after a deadline, and otherwise 500. That method
+/// has run, so it is never 503. Its message has no addresses.
+impl From<&SystemError> for ErrorStatus {
+    fn from(error: &SystemError) -> Self {
+        Self::from(returned_code(error)).message(text_for_stranger(error))
+    }
+}
+
+/// Returns tonic's name for a code.
+pub(crate) fn grpc(code: actor_core::Code) -> Code {
+    Code::from_i32(code.into())
 }
 
 type Choose = Arc<dyn Fn(&dyn Any) -> Option<ErrorStatus> + Send + Sync>;

@@ -2,8 +2,12 @@
 
 use std::{fmt::Display, time::Duration};
 
-use actor_core::{Outcome, Schema, SystemError};
-use actor_transport::{__private::text_for_stranger, Encoded};
+use actor_core::{Outcome, SystemError};
+use actor_transport::{
+    __private::{ErrorReport, text_for_stranger},
+    Encoded,
+};
+use actor_wire::{forms, is_of_dial};
 use axum::{
     body::{Body, Bytes},
     http::{HeaderName, HeaderValue, Response, StatusCode, header},
@@ -14,34 +18,16 @@ use tonic::Code;
 
 use crate::{
     ErrorStatus,
-    catalog::{error_status::Statuses, relayed},
+    catalog::error_status::{Statuses, grpc},
     http::json::{Layout, Style},
 };
 
+/// The `code` of an overload in JSON and in the metrics. In gRPC it is `UNAVAILABLE`, which clients retry.
+const OVERLOAD: &str = "resource-exhausted";
+
 /// The codes of requests that are refused because of their sender or a limit. The metrics count them.
-pub(crate) const REFUSALS: [&str; 6] = [
-    "unauthenticated",
-    "permission-denied",
-    "foreign-origin",
-    "user-changed",
-    "resource-exhausted",
-    "too-many-streams",
-];
-
-/// What is needed to report the errors of a method.
-#[derive(Default)]
-pub(crate) struct ErrorForm {
-    /// How the error is printed as JSON.
-    layout: Layout,
-    /// The schema of the error, if it can hold a [`SystemError`] that the method passes on.
-    relaying: Option<Schema>,
-}
-
-impl ErrorForm {
-    pub(crate) fn new(schema: &Schema, layout: Layout) -> Self {
-        Self { layout, relaying: relayed::may_hold(schema).then(|| schema.clone()) }
-    }
-}
+pub(crate) const REFUSALS: [&str; 6] =
+    ["unauthenticated", "permission-denied", "foreign-origin", "user-changed", OVERLOAD, "too-many-streams"];
 
 /// The error of a request.
 #[derive(Debug, Clone)]
@@ -54,6 +40,12 @@ pub(crate) struct Failure {
     pub(crate) message: String,
     pub(crate) outcome: Outcome,
     pub(crate) headers: Vec<(HeaderName, HeaderValue)>,
+    /// The pause after which a client that has exceeded its rate may call again.
+    pub(crate) pause: Option<Duration>,
+    /// `true` if a client may repeat the call even if it has run.
+    pub(crate) is_idempotent: bool,
+    /// `true` if the node has failed the call, and so has logged it.
+    pub(crate) is_logged: bool,
     /// Set if the method itself has returned the error.
     pub(crate) own: Option<Box<OwnError>>,
 }
@@ -64,6 +56,9 @@ pub(crate) struct OwnError {
     /// The error in the encoding of its call, from which gRPC makes the details of its status.
     pub(crate) encoded: Bytes,
     json: String,
+    pub(crate) code: actor_core::Code,
+    /// `true` if `Gateway::error_status` has chosen the status.
+    pub(crate) is_status_chosen: bool,
 }
 
 impl Failure {
@@ -76,6 +71,9 @@ impl Failure {
             message: message.to_string(),
             outcome: Outcome::NotExecuted,
             headers: Vec::new(),
+            pause: None,
+            is_idempotent: false,
+            is_logged: false,
             own: None,
         }
     }
@@ -98,10 +96,11 @@ impl Failure {
     }
 
     /// Reports the method's own error.
-    pub(crate) fn of_method(error: Encoded, form: &ErrorForm, style: Style) -> Self {
-        let report = error.report.map(|report| (report.json, report.verdict));
-        let (pieces, verdict) = report.unwrap_or_default();
-        let print = |style| form.layout.print(&pieces, style);
+    pub(crate) fn of_method(error: Encoded, layout: &Layout, style: Style) -> Self {
+        let Some(ErrorReport { json: pieces, code, verdict }) = error.report.map(|report| *report) else {
+            return Self::bad_result("the error has no JSON");
+        };
+        let print = |style| layout.print(&pieces, style);
         let json = match print(style) {
             Ok(json) if error.streams.is_empty() => json,
             Ok(_) => return Self::bad_result("the error contains a stream"),
@@ -111,13 +110,10 @@ impl Failure {
         // numbers lack the marks for the generated client.
         let text = print(Style { is_marked: false, ..style }).unwrap_or_default();
         let message = serde_json::from_str(&text).unwrap_or(text);
-        let relayed = || relayed::find(form.relaying.as_ref()?, &print(Style::default()).ok()?);
-        let chosen = verdict.and_then(|verdict| verdict.downcast().ok()).map(|status| *status);
-        let own = Some(Box::new(OwnError { encoded: error.body, json }));
-        let failure = Self { outcome: Outcome::Executed, own, ..Self::new(Code::FailedPrecondition, message) };
-        // The status that the application has chosen comes before that of a system's error which is passed on.
-        let status = chosen.or_else(|| relayed().as_ref().map(ErrorStatus::from));
-        failure.with_status(status)
+        let chosen: Option<ErrorStatus> = verdict.and_then(|verdict| verdict.downcast().ok()).map(|status| *status);
+        let own = Some(Box::new(OwnError { encoded: error.body, json, code, is_status_chosen: chosen.is_some() }));
+        let status = chosen.unwrap_or_else(|| code.into());
+        Self { outcome: Outcome::Executed, own, ..Self::new(status.code, message) }.with_status(Some(status))
     }
 
     /// Reports the error that ends a stream, with the status that the application has chosen.
@@ -131,37 +127,40 @@ impl Failure {
 
     /// Reports a call that the actor system has failed. The outcome is that of the error.
     pub(crate) fn of_system(error: &SystemError) -> Self {
-        let outcome = error.outcome();
-        let code = match error {
-            SystemError::UnknownActor { .. } | SystemError::WrongNode { .. } | SystemError::UnknownName { .. } => {
-                Code::NotFound
-            }
-            SystemError::UnknownMethod { .. } => Code::Unimplemented,
-            SystemError::BadArguments { .. } | SystemError::Unencodable { .. } => Code::InvalidArgument,
-            SystemError::Unauthorized { .. } => Code::PermissionDenied,
-            SystemError::Overloaded { .. } | SystemError::MessageTooLarge { .. } => Code::ResourceExhausted,
-            SystemError::Deadline { .. } => Code::DeadlineExceeded,
-            SystemError::Cancelled => Code::Cancelled,
-            SystemError::Deadlock { .. } => Code::Aborted,
-            _ if relayed::was_unavailable(error) => Code::Unavailable,
-            _ => match outcome {
-                Outcome::NotExecuted => Code::Unavailable,
-                Outcome::Unknown => Code::Unknown,
-                Outcome::Executed => Code::Internal,
-            },
+        let code = error.code();
+        let message = text_for_stranger(error);
+        let failure = Self {
+            outcome: error.outcome(),
+            name: name_of_cursor_error(error),
+            is_logged: true,
+            ..Self::new(grpc(code), &message)
         };
-        let failure = Self { outcome, name: name_of_cursor_error(error), ..Self::new(code, text_for_stranger(error)) };
         match (error, error.retry_after()) {
             (_, Some(pause)) => failure.retry_after(pause),
-            (SystemError::Overloaded { .. }, None) => failure.retry_soon(),
+            (SystemError::Overloaded { .. }, None) => failure.named(OVERLOAD).retry_soon(),
+            // The error of a method or of a stream, whose type is not sent.
+            (SystemError::Opaque { .. }, None) => {
+                let text = forms::code_in(&message).map_or(&*message, |(_, text)| text);
+                failure.with_status(Some(ErrorStatus::from(code).message(text)))
+            }
+            // A backend has refused the gateway's node, and a new token of the client would not help.
+            (SystemError::Unauthorized { why }, None) if is_of_dial(why) => {
+                Self { code: Code::PermissionDenied, ..failure }
+            }
             _ => failure,
         }
+    }
+
+    /// Creates the error of a request that the gateway has no room for.
+    pub(crate) fn overloaded(message: impl ToString) -> Self {
+        Self::new(Code::Unavailable, message).named(OVERLOAD)
     }
 
     /// Tells a client that it has exceeded its rate. The header has whole seconds, so the pause is rounded up.
     fn retry_after(mut self, pause: Duration) -> Self {
         let seconds = u64::try_from(pause.as_nanos().div_ceil(1_000_000_000)).unwrap_or(u64::MAX);
         self.headers.push((header::RETRY_AFTER, seconds.max(1).into()));
+        self.pause = Some(pause);
         self.with_http(StatusCode::TOO_MANY_REQUESTS)
     }
 
@@ -299,6 +298,8 @@ impl From<SystemError> for Failure {
     fn from(error: SystemError) -> Self {
         let failure = match error {
             SystemError::ShuttingDown => Self::new(Code::Unavailable, "the server is shutting down"),
+            // A subscriber was too slow. That is no overload of the server.
+            SystemError::Overloaded { .. } => Self { code: Code::ResourceExhausted, ..Self::of_system(&error) },
             _ => Self::of_system(&error),
         };
         failure.with_outcome(Outcome::Executed)

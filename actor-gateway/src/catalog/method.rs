@@ -5,11 +5,7 @@ use std::sync::Arc;
 use actor_core::{MethodInfo, MethodSchema, Shape};
 use actor_transport::WrittenArguments;
 
-use crate::{
-    catalog::failure::ErrorForm,
-    grpc::protobuf::{Fields, Invalid, Part, Reader, StraysIn, Type, TypeNode, check_strays, number},
-    http::json::Layout,
-};
+use crate::grpc::protobuf::{Fields, Invalid, Part, Reader, StraysIn, Type, TypeNode, check_strays, number};
 
 /// The message in which gRPC reports errors.
 pub(crate) const STATUS: &str = "google.rpc.Status";
@@ -25,7 +21,6 @@ pub(crate) struct Method {
     pub(crate) value: Part,
     /// The messages that can hold the method's own error, by their full names.
     pub(crate) errors: Vec<(String, Part)>,
-    pub(crate) error_form: ErrorForm,
 }
 
 /// The types of a method.
@@ -82,8 +77,7 @@ impl Method {
         let written: Vec<_> = schema.parameters().map(|(_, schema)| schema.with_gaps().map(Arc::new)).collect();
         let has_gaps = written.iter().any(Option::is_some);
         let written = if has_gaps { Some(written.into()) } else { None };
-        let error_form = ErrorForm::new(schema.error(), Layout::default());
-        Ok(Self { info, rpc, parameters, written, value: Part::result(signature.value), errors, error_form })
+        Ok(Self { info, rpc, parameters, written, value: Part::result(signature.value), errors })
     }
 
     /// Returns the parameter that is a stream.

@@ -6,7 +6,6 @@ pub(crate) mod failure;
 pub(crate) mod method;
 pub(crate) mod names;
 pub(crate) mod options;
-pub(crate) mod relayed;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},

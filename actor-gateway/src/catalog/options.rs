@@ -32,7 +32,7 @@ pub(crate) const KEY_IGNORED: (&str, &str) = ("idempotency-status", "ignored");
 /// The options of one call. [`read`](Self::read) takes them from the headers, and [`admit`](Self::admit) adds the user.
 pub(crate) struct Options {
     scope: CallScope,
-    address: SocketAddr,
+    pub(crate) address: SocketAddr,
     /// A copy of the passed headers and the hook's metadata in `scope`. It decides who may share a live value.
     metadata: Vec<(String, String)>,
     /// What the client has asked for.

@@ -12,7 +12,6 @@ use prost_reflect::{
 
 use crate::{
     catalog::{
-        failure::ErrorForm,
         method::{Method, STATUS, Signature},
         names::plain,
     },
@@ -20,7 +19,6 @@ use crate::{
         pool::STANDARD,
         protobuf::{Absent, Envelope, Format, Integer, Member, Named, Part, Type, TypeNode, VALUE},
     },
-    http::json::Layout,
 };
 
 const NO_ERROR_MESSAGE: &str = "its error matches no message. It may be a `GrpcStatus`, a `String`, a struct with the \
@@ -96,8 +94,7 @@ pub(crate) fn bind(
         }
         None => Vec::new(),
     };
-    let error_form = ErrorForm::new(schema.error(), Layout::default());
-    Ok(Method { info, rpc: rpc.name().into(), parameters, written: None, value, errors, error_form })
+    Ok(Method { info, rpc: rpc.name().into(), parameters, written: None, value, errors })
 }
 
 /// Checks that the method takes and returns a stream exactly where the service does.

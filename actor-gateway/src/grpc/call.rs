@@ -24,6 +24,7 @@ use crate::{
         envelope::{Wrapping, decode_metadata},
         protobuf::{Envelope, Fields, Invalid, Reader},
     },
+    http::json::Layout,
     server::shared::{BODY_TIME_MAX, Shared},
 };
 
@@ -48,6 +49,7 @@ pub(super) async fn run(
         let count = if method.is_streaming() { MessageCount::Any } else { MessageCount::One };
         first(&mut messages, count).await?
     };
+    let remote = options.address;
     let invalid = |error| to_status(Failure::new(Code::InvalidArgument, error));
     let fields = Fields::read(&first).map_err(invalid)?;
     let mut arguments = Bytes::from(method.to_arguments(&fields).map_err(invalid)?);
@@ -55,11 +57,11 @@ pub(super) async fn run(
         // The key is the first argument of the generated method, and is cut off before the real one is called.
         let mut rest = Reader(&arguments);
         let key = entities::key(rest.bytes().map_err(invalid)?).map_err(to_status)?;
-        options.admit(&shared, key).await.inspect_err(|failure| shared.note(failure)).map_err(to_status)?;
+        options.admit(&shared, key).await.inspect_err(|failure| shared.note(failure, remote)).map_err(to_status)?;
         actor = shared.node.referenced(&(entities.by_key)(key));
         arguments = arguments.slice_ref(rest.0);
     } else {
-        options.admit(&shared, "").await.inspect_err(|failure| shared.note(failure)).map_err(to_status)?;
+        options.admit(&shared, "").await.inspect_err(|failure| shared.note(failure, remote)).map_err(to_status)?;
     }
     let mut streams = Vec::new();
     let mut bad_item = None;
@@ -76,7 +78,7 @@ pub(super) async fn run(
     options.reads_stream = bad_item.is_some();
     actor.want_names(method.wants_names());
     let encoding = Encoding::Compact(method.written.clone());
-    let result = call(&shared, &actor, (method.info, &method.error_form), arguments, encoding, &options).await;
+    let result = call(&shared, &actor, (method.info, &Layout::default()), arguments, encoding, &options).await;
     let bad_item = move || bad_item.as_ref()?.get().cloned();
     if let Some(status) = bad_item() {
         return Err(status);

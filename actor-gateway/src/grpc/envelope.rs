@@ -2,6 +2,10 @@
 
 use std::fmt;
 
+use actor_core::{
+    __macro::{error_rules, inventory},
+    Coded, Postcard,
+};
 use bytes::Bytes;
 use prost::Message as _;
 use serde::{Deserialize, Serialize};
@@ -61,7 +65,7 @@ pub struct GrpcStatus {
 }
 
 impl GrpcStatus {
-    /// Creates a status without details. `code` is a number from 1 to 16, or a `tonic::Code`.
+    /// Creates a status without details. `code` is a [`Code`](actor_core::Code), a `tonic::Code`, or a number from 1 to 16.
     #[must_use]
     pub fn new(code: impl Into<i32>, message: impl Into<String>) -> Self {
         Self { code: code.into(), message: message.into(), details: Vec::new(), metadata: GrpcMetadata::default() }
@@ -75,6 +79,15 @@ impl fmt::Display for GrpcStatus {
 }
 
 impl std::error::Error for GrpcStatus {}
+
+impl Coded for GrpcStatus {
+    fn code(&self) -> actor_core::Code {
+        actor_core::Code::from_number(self.code)
+    }
+}
+
+// A stream may end with a status although no method returns one.
+inventory::submit! { error_rules!(Postcard, Result<(), GrpcStatus>) }
 
 /// The headers or trailers of a gRPC call. The value of a name that ends with `-bin` is any bytes, and others are ASCII.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

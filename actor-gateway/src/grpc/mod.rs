@@ -17,5 +17,5 @@ mod status;
 
 pub(crate) use self::{
     serve::{is_public, serve},
-    status::to_status,
+    status::{PUSHBACK, to_status},
 };

@@ -67,7 +67,7 @@ fn handler(
     Ok(match path {
         CHECK => Box::new(|messages| Box::pin(health::check(shared, client, messages))),
         WATCH => {
-            let permit = shared.stream_permit().inspect_err(|failure| shared.note(failure))?;
+            let permit = shared.stream_permit().inspect_err(|failure| shared.note(failure, client.address()))?;
             Box::new(|messages| Box::pin(health::watch(shared, client, messages, permit)))
         }
         _ if REFLECTION.contains(&path) => {
@@ -80,7 +80,8 @@ fn handler(
                 Called { name: &service.name, actor, method: method.info, is_streaming: method.is_streaming() };
             let options = Options::read(&shared, &client, (request.headers(), request.extensions()), &called)?;
             *ignores_key = options.ignores_key;
-            let permit = shared.permit(method.is_streaming()).inspect_err(|failure| shared.note(failure))?;
+            let permit =
+                shared.permit(method.is_streaming()).inspect_err(|failure| shared.note(failure, client.address()))?;
             Box::new(|messages| Box::pin(call::run(shared, target, options, messages, permit)))
         }
     })

@@ -19,12 +19,16 @@ use crate::{
 /// The bytes that a status may take in headers. Most clients refuse more than 8 KiB, and then lose all of it.
 const SIZE_MAX: usize = 7600;
 
+/// The trailer by which a server steers the retries of its client: see gRFC A6.
+pub(crate) const PUSHBACK: &str = "grpc-retry-pushback-ms";
+
 pub(crate) fn to_status(failure: Failure) -> Status {
     with_details(failure, Vec::new())
 }
 
 /// Returns the status for a call of this method. The method's own error is a detail, the status itself, or both.
-pub(super) fn of_method(failure: Failure, method: &Method) -> Status {
+pub(super) fn of_method(mut failure: Failure, method: &Method) -> Status {
+    failure.is_idempotent = method.info.is_idempotent();
     let Some(own) = &failure.own else { return to_status(failure) };
     let detail = method.errors.iter().find(|(name, _)| name != STATUS).map(|(name, part)| {
         part.to_message(&own.encoded).map(|value| Any { type_url: format!("type.googleapis.com/{name}"), value })
@@ -63,11 +67,12 @@ fn failure(code: Code, message: &str, outcome: Outcome) -> Failure {
 
 /// Merges an encoded `GrpcStatus` and a further detail into a failure.
 ///
-/// The status sets the code only if the failure still has the default one. So `Gateway::error_status` comes first.
+/// The status sets the code, unless `Gateway::error_status` has.
 fn with_status(mut failure: Failure, status: &[u8], detail: Option<Any>) -> Result<Status, Invalid> {
     let (mut status, metadata) = decode_status(status)?;
     status.details.extend(detail);
-    if failure.code == Code::FailedPrecondition && (1..=16).contains(&status.code) {
+    let is_chosen = failure.own.as_ref().is_some_and(|own| own.is_status_chosen);
+    if !is_chosen && (1..=16).contains(&status.code) {
         failure.code = status.code.into();
         failure.message = status.message;
     }
@@ -78,6 +83,7 @@ fn with_status(mut failure: Failure, status: &[u8], detail: Option<Any>) -> Resu
 /// Makes a status that clients accept: if it is too long, its message is cut, and then its details are left out.
 fn with_details(failure: Failure, details: Vec<Any>) -> Status {
     let outcome = failure.outcome();
+    let pushback = pushback(&failure);
     let Failure { code, message, headers, .. } = failure;
     let encode = |message: &str| match &details[..] {
         [] => Vec::new(),
@@ -95,7 +101,18 @@ fn with_details(failure: Failure, details: Vec<Any>) -> Status {
     let (details, message) = fitting.unwrap_or_else(|| (Vec::new(), cut(&message, SIZE_MAX / 2)));
     let mut metadata = MetadataMap::from_headers(headers.into_iter().collect());
     metadata.insert("outcome", MetadataValue::from_static(outcome));
+    if let Some(milliseconds) = pushback {
+        metadata.insert(PUSHBACK, milliseconds.into());
+    }
     Status::with_details_and_metadata(code, message, details.into(), metadata)
+}
+
+/// Returns the pause in milliseconds before a client may retry, or -1 if it must not. Without either, it keeps its own backoff.
+fn pushback(failure: &Failure) -> Option<i32> {
+    if failure.outcome != Outcome::NotExecuted && !failure.is_idempotent {
+        return Some(-1);
+    }
+    Some(i32::try_from(failure.pause?.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX))
 }
 
 /// Cuts a text so that it takes at most `size` bytes after percent-encoding, and marks the cut with dots.

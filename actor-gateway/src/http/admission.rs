@@ -25,7 +25,7 @@ pub struct Admission {
 }
 
 impl Admission {
-    /// Returns the token in the header `Authorization: Bearer ..`.
+    /// Returns the token in the header `Authorization: Bearer ..`, or in the [header that is named](crate::Gateway::credential_header).
     ///
     /// `EventSource` cannot send headers, so a `GET` may have the token in its query instead, as `access_token`.
     #[must_use]

@@ -9,12 +9,9 @@ use actor_core::{ActorId, DecodeContext, MethodInfo, MethodSchema, MethodTypes, 
 use actor_transport::{NamedActor, Node};
 use actor_wire::assumptions::type_names;
 
-use crate::{
-    catalog::failure::ErrorForm,
-    http::{
-        hidden::Hidden,
-        json::{FORMS, JsonParameter, Layout},
-    },
+use crate::http::{
+    hidden::Hidden,
+    json::{FORMS, JsonParameter, Layout},
 };
 
 /// The number of actors whose endpoints are cached. A full cache is cleared, and fills again on demand.
@@ -81,7 +78,7 @@ pub(crate) struct Endpoint {
     /// The layout of the result, or of its items.
     pub(crate) value: Layout,
     pub(crate) has_error: bool,
-    pub(crate) error: ErrorForm,
+    pub(crate) error: Layout,
 }
 
 impl Endpoint {
@@ -125,7 +122,7 @@ impl Endpoint {
         let has_error = !matches!(compact.error().shape(0), Shape::Opaque(name) if **name == *"Never");
         let hidden_value = Arc::new(Hidden::find(schema.value(), &context));
         let hidden_error = Arc::new(Hidden::find(schema.error(), &context));
-        let error = ErrorForm::new(compact.error(), Layout::new(schema.error(), 0).with_hidden(&hidden_error));
+        let error = Layout::new(schema.error(), 0).with_hidden(&hidden_error);
         let value = Layout::new(schema.value(), item_out.unwrap_or(0)).with_hidden(&hidden_value);
         Self {
             info,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actor_core::{__json::stable_hash, BoxFuture, CallError, Place};
+use actor_core::{__json::stable_hash, BoxFuture, CallError, Code, Place};
 use actor_transport::{
     __private::{LiveRequest, LiveValue},
     Encoded, NamedActor,
@@ -71,7 +71,7 @@ pub(crate) async fn subscribe(
     };
     let subscribed = shared.node.subscribe_live(request, Box::new(evaluate)).await;
     match (observer, &subscribed) {
-        (Some(observer), Ok((first, _))) => observer.replied(first.is_error),
+        (Some(observer), Ok((first, _))) => observer.replied(code_of(first)),
         (Some(observer), Err(error)) => observer.failed(error),
         (None, _) => {}
     }
@@ -90,6 +90,13 @@ pub(crate) async fn subscribe(
 struct LiveEvent {
     text: Bytes,
     failure: Option<Failure>,
+}
+
+/// Returns the code of a value that is the method's own error.
+fn code_of(value: &LiveValue) -> Option<Code> {
+    let event: &LiveEvent = value.attached.downcast_ref()?;
+    let failure = event.failure.as_ref()?;
+    Some(failure.own.as_ref().map_or(Code::Internal, |own| own.code))
 }
 
 /// Returns the event to send for a value, or the failure that ends the stream.

@@ -40,8 +40,7 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
         let id = unused(&(pascal(last_word) + rpc_name(endpoint.info).as_str()), |id| ids.contains(id));
         // `takes_key` means the header `Idempotency-Key`, while `is_keyed` means a key in the path.
         let takes_key = *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none();
-        let has_statuses = !settings.statuses.is_empty();
-        let mut operation = operation(endpoint, has_statuses, takes_key, &mut components);
+        let mut operation = operation(endpoint, takes_key, &mut components);
         operation["operationId"] = json!(id);
         operation["tags"] = json!([actor]);
         ids.insert(id.clone());
@@ -75,7 +74,11 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
     if needs_token || settings.access.has_hook {
         // A hook may also admit requests without a token.
         document["security"] = if needs_token { json!([{ "token": [] }]) } else { json!([{ "token": [] }, {}]) };
-        document["components"]["securitySchemes"] = json!({ "token": { "type": "http", "scheme": "bearer" } });
+        let scheme = match &settings.access.credential_header {
+            Some(name) => json!({ "type": "apiKey", "in": "header", "name": name }),
+            None => json!({ "type": "http", "scheme": "bearer" }),
+        };
+        document["components"]["securitySchemes"] = json!({ "token": scheme });
     }
     document
 }
@@ -118,9 +121,8 @@ fn read(post: &Value, endpoint: &Endpoint, id: &str) -> Value {
 
 /// Describes the `POST` of a method.
 ///
-/// With `has_statuses`, the method's own error may come with any status. If it `takes_key`, it has an
-/// `Idempotency-Key`.
-fn operation(endpoint: &Endpoint, has_statuses: bool, takes_key: bool, components: &mut Components) -> Value {
+/// The method's own error may come with any status. If it `takes_key`, it has an `Idempotency-Key`.
+fn operation(endpoint: &Endpoint, takes_key: bool, components: &mut Components) -> Value {
     let request = components.request(endpoint);
 
     let content = if endpoint.item_out.is_some() { "text/event-stream" } else { "application/json" };
@@ -135,9 +137,7 @@ fn operation(endpoint: &Endpoint, has_statuses: bool, takes_key: bool, component
         let own = json!({ "allOf": [failure, { "type": "object", "properties": error, "required": required }] });
         responses["422"] =
             response(&format!("The method has failed with an error of its own{or}."), "application/json", own);
-        if has_statuses {
-            failure = json!({ "allOf": [failure, { "type": "object", "properties": error }] });
-        }
+        failure = json!({ "allOf": [failure, { "type": "object", "properties": error }] });
     }
     responses["default"] = response("The call has failed.", "application/json", failure);
     json!({

@@ -72,7 +72,7 @@ pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Reques
         }
     };
     let mut response = answer.unwrap_or_else(|failure| {
-        shared.note(&failure);
+        shared.note(&failure, client.address());
         if failure.is_transient() && is_get && wants_events(&head.headers) {
             // `EventSource` gives up after any other status than 200.
             Events::respond(stream::iter([Err(failure)]).boxed(), EventClient::EventSource)

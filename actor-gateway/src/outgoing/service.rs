@@ -42,9 +42,10 @@ const DESCRIPTORS_MAX: usize = 16 * 1024 * 1024;
 ///
 /// - `NOT_FOUND`, and the other codes that only applications use, become the method's own error. If its error type
 ///   cannot hold the status, they become `SystemError::Opaque`.
-/// - `UNKNOWN`, `RESOURCE_EXHAUSTED`, `INTERNAL` and `UNAVAILABLE` become the method's own error only if that type has
-///   a field `code`. After these codes, the method may or may not have run.
-/// - The outcome is `NotExecuted` for `UNIMPLEMENTED`, for a refused token, and for a request that was never sent.
+/// - `UNKNOWN`, `PERMISSION_DENIED`, `RESOURCE_EXHAUSTED`, `INTERNAL` and `UNAVAILABLE` become the method's own error only
+///   if that type has a field `code`. After these codes, the method may or may not have run.
+/// - The outcome is `NotExecuted` only for `UNIMPLEMENTED`, for `UNAUTHENTICATED`, for a request that was never sent, and
+///   if a [`Gateway`](crate::Gateway) says so.
 ///
 /// A method that returns a stream returns it without waiting for the server. So the server's errors arrive as errors of
 /// the stream.

@@ -4,7 +4,7 @@ use std::{error::Error, sync::Arc, time::Duration};
 
 use actor_core::{CallError, Outcome, SystemError};
 use actor_transport::Encoded;
-use actor_wire::input::without_secrets;
+use actor_wire::{forms, input::without_secrets};
 use bytes::Bytes;
 use prost::Message as _;
 use tonic::{Code, ConnectError, Status, TimeoutExpired};
@@ -12,7 +12,10 @@ use tonic::{Code, ConnectError, Status, TimeoutExpired};
 use super::{connection::ServerConnection, tonic_assumptions::is_unreadable};
 use crate::{
     catalog::method::{Method, STATUS},
-    grpc::envelope::{code_name, encode_status},
+    grpc::{
+        PUSHBACK,
+        envelope::{code_name, encode_status},
+    },
 };
 
 /// The call that an answer belongs to.
@@ -52,8 +55,10 @@ impl CallContext {
         let part = self.method.error(STATUS)?;
         // These codes may also come from gRPC or from a proxy. They become the method's error only if its type keeps
         // the code (field 1 of the status), so that the caller can tell.
-        let is_general =
-            matches!(status.code(), Code::Unknown | Code::ResourceExhausted | Code::Internal | Code::Unavailable);
+        let is_general = matches!(
+            status.code(),
+            Code::Unknown | Code::PermissionDenied | Code::ResourceExhausted | Code::Internal | Code::Unavailable
+        );
         let has_code = part.members().any(|(_, member)| member.number() == 1);
         let is_own = is_of_application(status.code()) || (is_general && has_code);
         if is_own { part.to_value(&encode_status(status)).ok() } else { None }
@@ -63,8 +68,9 @@ impl CallContext {
     pub(super) fn to_system_error(&self, status: &Status) -> SystemError {
         let method = self.method.info.name().into();
         let known = outcome(status);
-        let text = status.message().into();
-        let coded = format!("{}: {}", code_name(status.code()), status.message()).into();
+        let is_unexecuted = known == Some(Outcome::NotExecuted);
+        let text: Box<str> = status.message().into();
+        let coded: Box<str> = format!("{}: {}", code_name(status.code()), status.message()).into();
         let deadline = SystemError::Deadline { after: self.timeout, outcome: known.unwrap_or(Outcome::Unknown) };
         match status.code() {
             _ if cause::<ConnectError>(status).is_some() => {
@@ -77,17 +83,23 @@ impl CallContext {
                 SystemError::Service { method, why: describe(status).into(), outcome }
             }
             Code::DeadlineExceeded => deadline,
-            Code::Unauthenticated | Code::PermissionDenied if known != Some(Outcome::Executed) => {
-                SystemError::Unauthorized { why: coded }
-            }
+            Code::Unauthenticated if known.is_none() || is_unexecuted => SystemError::Unauthorized { why: coded },
+            Code::PermissionDenied if is_unexecuted => forms::forbidden(&coded),
             Code::Cancelled => SystemError::Cancelled,
-            Code::InvalidArgument if known == Some(Outcome::NotExecuted) => {
-                SystemError::BadArguments { method, why: text }
+            Code::InvalidArgument if is_unexecuted => SystemError::BadArguments { method, why: text },
+            Code::ResourceExhausted if is_unexecuted => {
+                pause(status).map_or(SystemError::Overloaded { what: text }, forms::too_many)
             }
-            Code::ResourceExhausted if known == Some(Outcome::NotExecuted) => SystemError::Overloaded { what: text },
+            Code::Unavailable if is_unexecuted && status.metadata().contains_key("retry-after") => {
+                SystemError::Overloaded { what: text }
+            }
             // A stream has no error of its own that could hold the code.
-            code if is_of_application(code) && known != Some(Outcome::NotExecuted) => {
-                SystemError::Opaque { text: if self.method.value.ty.is_stream { coded } else { text } }
+            code if is_of_application(code) && !is_unexecuted => {
+                if self.method.value.ty.is_stream {
+                    SystemError::Opaque { text: coded }
+                } else {
+                    forms::opaque(actor_core::Code::Internal, &text)
+                }
             }
             code => {
                 let usual = if code == Code::Unimplemented { Outcome::NotExecuted } else { Outcome::Unknown };
@@ -129,6 +141,12 @@ fn causes(status: &Status) -> impl Iterator<Item = &(dyn Error + 'static)> {
 fn is_of_application(code: Code) -> bool {
     use Code::{Aborted, AlreadyExists, DataLoss, FailedPrecondition, InvalidArgument, NotFound, OutOfRange};
     matches!(code, InvalidArgument | NotFound | AlreadyExists | FailedPrecondition | Aborted | OutOfRange | DataLoss)
+}
+
+/// Returns the pause that the server asks for before the next call.
+fn pause(status: &Status) -> Option<Duration> {
+    let milliseconds = status.metadata().get(PUSHBACK)?.to_str().ok()?.parse().ok()?;
+    Some(Duration::from_millis(milliseconds))
 }
 
 /// Returns whether the method ran, if the server is a gateway to actors and says so.

@@ -39,7 +39,7 @@ impl Client {
         self.address
     }
 
-    /// Returns the token in the header `Authorization: Bearer ..`.
+    /// Returns the token in the header `Authorization: Bearer ..`, or in the [header that is named](crate::Gateway::credential_header).
     #[must_use]
     pub fn token(&self) -> Option<&str> {
         self.token.as_deref()
@@ -49,19 +49,27 @@ impl Client {
         self.scope.clone()
     }
 
-    /// Adds the token of one request: from its header `Authorization`, or else from the query of a `GET`.
-    pub(crate) fn with_token<B>(mut self, request: &Request<B>) -> Self {
-        let header = request.headers().get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
-        self.token = match header.and_then(|header| header.split_once(' ')) {
-            Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => Some(token.trim().into()),
-            _ => None,
+    /// Adds the token of one request: from the header that `access` names, from `Authorization`, or else from the query of a `GET`.
+    pub(crate) fn with_token<B>(mut self, request: &Request<B>, access: &Access) -> Self {
+        let value_of = |name: &str| request.headers().get(name)?.to_str().ok();
+        let named = access.credential_header.as_deref().and_then(value_of);
+        let token = match named {
+            Some(value) => Some(bearer(value).unwrap_or(value)),
+            None => request.headers().get(header::AUTHORIZATION).and_then(|value| bearer(value.to_str().ok()?)),
         };
+        self.token = token.map(|token| token.trim().into());
         // `EventSource` cannot send headers.
         if self.token.is_none() && request.method() == Verb::GET {
             self.token = query::value(request.uri().query(), "access_token").map(Into::into);
         }
         self
     }
+}
+
+/// Returns what follows `Bearer` in the value of a header.
+fn bearer(value: &str) -> Option<&str> {
+    let (scheme, token) = value.split_once(' ')?;
+    if scheme.eq_ignore_ascii_case("bearer") { Some(token) } else { None }
 }
 
 impl fmt::Debug for Client {
@@ -78,6 +86,8 @@ type Authorize = Arc<dyn Fn(&Client, &str, &MethodInfo) -> bool + Send + Sync>;
 pub(crate) struct Access {
     /// One of them is needed, if there are any. They are not trimmed.
     pub(crate) tokens: Vec<Box<str>>,
+    /// The header that has the token in place of `Authorization`, in lower case.
+    pub(crate) credential_header: Option<Box<str>>,
     pub(crate) authorize: Option<Authorize>,
     /// The methods that are exposed, for the names that have such a list.
     pub(crate) methods: BTreeMap<String, BTreeSet<String>>,
@@ -122,7 +132,8 @@ impl Access {
         if self.tokens.is_empty() || (bool::from(is_known) && !token.is_empty()) {
             return Ok(());
         }
-        Err(Failure::new(Code::Unauthenticated, "expected a header `Authorization: Bearer ..` with a valid token"))
+        let header = self.credential_header.as_deref().unwrap_or("Authorization: Bearer ..");
+        Err(Failure::new(Code::Unauthenticated, format_args!("expected a header `{header}` with a valid token")))
     }
 
     /// Returns `true` if the client may call the method. If it may not, it does not learn of the method either.

@@ -51,7 +51,7 @@ impl Router {
     /// Answers a web page, or the browser that asks which requests the page may make.
     async fn answer_page(self, mut request: Request<Body>) -> Response<Body> {
         if let Err(failure) = self.shared.settings.access.check_site(request.headers()) {
-            self.shared.note(&failure);
+            self.shared.note(&failure, self.client.address());
             return failure.to_response();
         }
         let access = &self.shared.settings.access;
@@ -65,6 +65,7 @@ impl Router {
             "grpc-status",
             "grpc-message",
             "grpc-status-details-bin",
+            grpc::PUSHBACK,
             "outcome",
             "idempotency-status",
             http::USER_TAG,
@@ -89,7 +90,8 @@ impl Router {
         }
         if is_preflight && !is_trusted {
             let passed = self.shared.settings.passed.iter().map(|name| &**name);
-            let names: Vec<_> = PAGE_HEADERS.split(' ').chain(passed).collect();
+            let named = self.shared.settings.access.credential_header.as_deref();
+            let names: Vec<_> = PAGE_HEADERS.split(' ').chain(passed).chain(named).collect();
             if let Ok(names) = HeaderValue::try_from(names.join(", ")) {
                 response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_HEADERS, names);
             }
@@ -100,14 +102,14 @@ impl Router {
     /// Passes a request to the WebSocket's handshake, or by its content type to HTTP with JSON, gRPC or gRPC-Web.
     async fn route(self, request: Request<Body>) -> Response<Body> {
         let Self { shared, client, is_turned_away } = self;
+        let remote = client.address();
         if is_turned_away {
             if let Some(line) = shared.refusal_lines.admit("open files") {
-                tracing::warn!(skipped = line.skipped, "refusing clients for lack of open files; raise `ulimit -n`");
+                tracing::warn!(%remote, skipped = line.skipped, "refusing clients for lack of open files; raise `ulimit -n`");
             }
             let what = "the gateway's process is short of open files".into();
-            let failure =
-                Failure::of_system(&SystemError::Overloaded { what }).with_http(StatusCode::SERVICE_UNAVAILABLE);
-            shared.note(&failure);
+            let failure = Failure::of_system(&SystemError::Overloaded { what });
+            shared.note(&failure, remote);
             return failure
                 .with_header(header::RETRY_AFTER, "5")
                 .with_header(header::CONNECTION, "close")
@@ -115,17 +117,19 @@ impl Router {
         }
         if socket::is_asked(&shared, &request) {
             return socket::accept(shared.clone(), client, request)
-                .inspect_err(|failure| shared.note(failure))
+                .inspect_err(|failure| shared.note(failure, remote))
                 .unwrap_or_else(|failure| failure.to_response());
         }
-        let client = client.with_token(&request);
+        let client = client.with_token(&request, &shared.settings.access);
         let content = request.headers().get(header::CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
         let essence = content.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
         match essence.strip_prefix(b"application/grpc") {
-            None => match shared.settings.access.authenticate(&client).inspect_err(|failure| shared.note(failure)) {
-                Ok(()) => http::serve(&shared, &client, request).await,
-                Err(failure) => failure.to_response(),
-            },
+            None => {
+                match shared.settings.access.authenticate(&client).inspect_err(|failure| shared.note(failure, remote)) {
+                    Ok(()) => http::serve(&shared, &client, request).await,
+                    Err(failure) => failure.to_response(),
+                }
+            }
             Some(b"" | b"+proto") => {
                 Box::pin(grpc(shared, client, request.map(tonic::body::Body::new))).await.map(Body::new)
             }
@@ -155,7 +159,7 @@ const PAGE_HEADERS: &str = "authorization content-type content-encoding grpc-tim
 async fn grpc(shared: Arc<Shared>, client: Client, request: Request<tonic::body::Body>) -> Response<tonic::body::Body> {
     match shared.settings.access.authenticate(&client) {
         Err(failure) if !grpc::is_public(request.uri().path()) => {
-            shared.note(&failure);
+            shared.note(&failure, client.address());
             grpc::to_status(failure).into_http()
         }
         _ => grpc::serve(shared, client, request).await,

@@ -1,6 +1,6 @@
 //! What all connections of a gateway share.
 
-use std::{any::Any, sync::Arc, time::Duration};
+use std::{any::Any, net::SocketAddr, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, ActorSystem as _, LogLimit, SystemError, catch_panic};
 use actor_transport::{
@@ -8,7 +8,6 @@ use actor_transport::{
     snapshot::GatewayCounters,
 };
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
-use tonic::Code;
 
 use crate::{
     catalog::{Catalog, failure::Failure},
@@ -36,7 +35,7 @@ pub(crate) struct Shared {
     pub(crate) user_calls: Arc<UserCalls>,
     /// What the console and the metrics show.
     pub(crate) counters: Arc<GatewayCounters>,
-    /// Limits the warnings about clients that are refused for lack of open files.
+    /// Limits the warnings about clients that are refused.
     pub(crate) refusal_lines: LogLimit,
     sockets: Arc<Semaphore>,
     requests: Arc<Semaphore>,
@@ -101,14 +100,19 @@ impl Shared {
         if *self.stop.borrow() {
             return Err(Failure::of_system(&SystemError::ShuttingDown));
         }
-        let full = |_| Failure::new(Code::ResourceExhausted, "the gateway has too many sockets");
+        let full = |_| Failure::overloaded("the gateway has too many sockets");
         self.sockets.clone().try_acquire_owned().map_err(full)
     }
 
-    /// Counts a request that has failed, if the gateway has refused it.
-    pub(crate) fn note(&self, failure: &Failure) {
-        if let Some(reason) = failure.refusal() {
-            self.counters.count_refusal(reason);
+    /// Counts and logs a request that has failed, if it was refused. `remote` is the address of its client.
+    pub(crate) fn note(&self, failure: &Failure, remote: SocketAddr) {
+        let Some(reason) = failure.refusal() else { return };
+        self.counters.count_refusal(reason);
+        if !failure.is_logged
+            && let Some(line) = self.refusal_lines.admit(reason)
+        {
+            // Without the message, in which a hook may quote a token.
+            tracing::warn!(%remote, reason, skipped = line.skipped, "the gateway has refused a request");
         }
     }
 
@@ -139,6 +143,6 @@ impl NameSource for Shared {
 fn take_permit(permits: &Arc<Semaphore>, limit: usize, what: &str) -> Result<OwnedSemaphorePermit, Failure> {
     permits.clone().try_acquire_owned().map_err(|_| {
         let why = format!("the gateway serves {limit} {what} already (see `Gateway::{what}_max`)");
-        Failure::new(Code::ResourceExhausted, why)
+        Failure::overloaded(why)
     })
 }

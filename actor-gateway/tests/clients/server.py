@@ -35,6 +35,9 @@ def describe(item, context):
 def place_order(request, context):
     if request.item_name == "nothing":
         context.abort(grpc.StatusCode.NOT_FOUND, "there is no such item")
+    if request.item_name == "paid":
+        print("paid", flush=True)
+        context.abort(grpc.StatusCode.PERMISSION_DENIED, "the receipt may not be written")
     if request.item_name == "bug":
         raise ValueError("on purpose")
     if request.count > 9:

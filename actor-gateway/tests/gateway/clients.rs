@@ -103,7 +103,7 @@ async fn gateway() -> (Node, String) {
     (node, address.to_string())
 }
 
-fn source(file: &str) -> PathBuf {
+pub(crate) fn source(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/clients").join(file)
 }
 
@@ -170,6 +170,15 @@ async fn a_python_server_is_called_like_an_actor() {
     assert_eq!(missing, Err(SystemError::Opaque { text: "there is no such item".into() }.into()));
     let Err(CallError::System(error)) = store.place_order("bug".into(), 1).await else { panic!("it has to fail") };
     assert!(error.outcome() == Outcome::Unknown && error.to_string().contains("on purpose"), "{error}");
+
+    // The server has taken the payment, so the interceptor must not send the call again. The next line is another one.
+    let retry = async |mut call: actor_core::Intercepted| {
+        let _first = call.run().await;
+        Ok(call.run().await)
+    };
+    let denied = ActorRef::with_interceptor(&store, retry).place_order("paid".into(), 1).await;
+    assert!(matches!(&denied, Err(CallError::System(error)) if error.outcome() == Outcome::Unknown), "{denied:?}");
+    assert_eq!(lines.next_line().await.unwrap().as_deref(), Some("paid"));
 
     for (name, is_whole) in [("quiet", true), ("broken", false)] {
         let mut prices = store.watch(name.into()).await.unwrap();

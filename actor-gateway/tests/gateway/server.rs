@@ -253,7 +253,7 @@ async fn open_streams_have_a_limit_of_their_own() {
     let refused = web.begin(Request::post("/desk/quiet"), "").await;
     assert_eq!(refused.status(), 503);
     assert!(WholeResponse::of(refused).await.text().contains("251 streams"));
-    assert_eq!(channel.grpc("Quiet").await.headers()["grpc-status"], "8");
+    assert_eq!(channel.grpc("Quiet").await.headers()["grpc-status"], "14");
     assert_eq!(web.post("/desk/length", "").await, (200, "7".into()));
     assert_eq!(WholeResponse::of(channel.grpc("Length").await).await.headers["grpc-status"], "0");
 }
@@ -289,7 +289,7 @@ async fn a_call_that_reads_a_stream_fails_when_the_gateway_stops() {
     UPLOADING.notified().await;
     tokio::spawn(gateway.stop());
     let headers = response.await.unwrap().into_parts().0.headers;
-    assert_eq!([&headers["grpc-status"], &headers["outcome"]], ["14", "unknown"]);
+    assert_eq!([&headers["grpc-status"], &headers["outcome"]], ["2", "unknown"]);
 }
 
 #[tokio::test]

@@ -311,7 +311,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> ServedSocket<S> {
             ClientMessage::Post(id, _) if self.open.contains_key(&id) => return Err(violated(Violation::IdInUse)),
             ClientMessage::Post(id, post) => {
                 if let Err(failure) = self.begin(id, post) {
-                    self.handshake.shared.note(&failure);
+                    self.handshake.shared.note(&failure, self.handshake.client.address());
                     return Ok(Some(to_message(refusal(id, &failure))));
                 }
             }

@@ -53,7 +53,7 @@ const OWN_HEADERS: [&str; 9] = [
 /// What all requests of a socket take from its handshake.
 pub(super) struct Handshake {
     pub(super) shared: Arc<Shared>,
-    client: Client,
+    pub(super) client: Client,
     headers: Box<[(HeaderName, HeaderValue)]>,
     extensions: Extensions,
 }
@@ -179,7 +179,7 @@ impl Exchange {
     ) -> Result<(Self, Arc<Control>), Failure> {
         let request = handshake.request(post)?;
         let shared = handshake.shared.clone();
-        let client = handshake.client.clone().with_token(&request);
+        let client = handshake.client.clone().with_token(&request, &shared.settings.access);
         shared.settings.access.authenticate(&client)?;
         let own_flow = flow.clone();
         let flow = flow.clone();

@@ -72,8 +72,9 @@ pub(crate) fn accept(
     if query::value(request.uri().query(), "cookies").is_some_and(|cookies| cookies == "omit") {
         forget_cookies(&mut request);
     }
+    let named = shared.settings.access.credential_header.as_deref();
     let has_credentials =
-        [header::COOKIE, header::AUTHORIZATION].iter().any(|name| request.headers().contains_key(name));
+        ["cookie", "authorization"].into_iter().chain(named).any(|name| request.headers().contains_key(name));
     let name = query::value(request.uri().query(), "name");
     let listed = shared.leases.sockets.list(name.as_deref(), has_credentials);
     let fate = listed.fate();

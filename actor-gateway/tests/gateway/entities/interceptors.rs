@@ -55,7 +55,7 @@ async fn the_login_of_the_node_checks_the_bearer_token_and_a_log_sees_each_call_
     let (_node, web) = start(Node::builder().intercept(log).intercept(log_in)).await;
     assert_eq!(ask(web, get("/boards/a/greeting", "anna.1"), "").await, (200, r#"" for anna""#.into()));
     assert_eq!(soon(lines.recv()).await.unwrap(), "anna a greeting -");
-    assert_eq!(ask(web, post("/boards/a/add", "forged"), r#"{"n":1}"#).await.0, 403);
+    assert_eq!(ask(web, post("/boards/a/add", "forged"), r#"{"n":1}"#).await.0, 401);
     assert_eq!(soon(lines.recv()).await.unwrap(), "- a add Unauthorized");
     for (n, status, line) in [(1, 200, "ben a add -"), (u64::MAX, 422, "ben a add Refused")] {
         assert_eq!(ask(web, post("/boards/a/add", "ben.1"), &format!(r#"{{"n":{n}}}"#)).await.0, status);
@@ -95,7 +95,7 @@ async fn each_subscription_passes_once_and_equal_ones_still_share_their_reads() 
         subscribers.push(events);
     }
     let forged = get("/boards/a/topic", "forged").header("accept", "text/event-stream");
-    assert_eq!(ask(web, forged, "").await.0, 403);
+    assert_eq!(ask(web, forged, "").await.0, 401);
     assert_eq!(soon(lines.recv()).await.unwrap(), "- a topic Unauthorized");
 
     board.set_topic("intercepted".into()).await.unwrap();
@@ -179,7 +179,7 @@ async fn a_bearer_token_stays_on_its_node_and_an_exposed_reference_keeps_its_own
 }
 
 async fn guard_admin(mut call: Intercepted) -> Result<Ended, Rejection> {
-    if call.is_for("admin") { Err(Rejection::unauthorized("only for root")) } else { Ok(call.run().await) }
+    if call.is_for("admin") { Err(Rejection::forbidden("only for root")) } else { Ok(call.run().await) }
 }
 
 #[tokio::test]
@@ -222,7 +222,7 @@ async fn a_guard_knows_the_name_of_exposed_entities() {
 #[tokio::test]
 async fn an_exposed_reference_to_an_own_actor_runs_its_guard() {
     let node = Node::builder().entities::<Vault>("Vault", MemoryStore::new()).start().await.unwrap();
-    let refuse = async |_: Intercepted| Err(Rejection::unauthorized("closed"));
+    let refuse = async |_: Intercepted| Err(Rejection::forbidden("closed"));
     for vault in [node.spawn(Vault), node.entity("a")] {
         let gateway = Gateway::new(&node).expose_actor("vault", &ActorRef::with_interceptor(&vault, refuse));
         let web = Web::of(gateway.expose_methods("vault", ["knock"]).admit(super::anyone)).await;

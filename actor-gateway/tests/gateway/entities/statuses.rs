@@ -15,7 +15,6 @@ use crate::{
 
 #[derive(Serialize, Deserialize)]
 enum ApiError {
-    /// Has the name of a system's error, and is none.
     ShuttingDown,
     Backend(SystemError),
 }
@@ -25,16 +24,16 @@ fn errors() -> Vec<(SystemError, u16)> {
     let text = || "x".into();
     vec![
         (SystemError::Deadline { after: std::time::Duration::ZERO, outcome: Outcome::NotExecuted }, 504),
-        (SystemError::Overloaded { what: text() }, 503),
-        (SystemError::ShuttingDown, 503),
-        (SystemError::Connect { address: text(), why: text() }, 503),
-        (SystemError::UnknownActor { actor: text() }, 503),
-        (SystemError::WrongNode { actor: text(), why: text() }, 503),
-        (SystemError::UnknownNode { node }, 503),
-        (SystemError::UnknownName { name: text() }, 503),
-        (SystemError::NodeReplaced { old: node, new: node }, 503),
-        (SystemError::ActorStopped { outcome: Outcome::NotExecuted }, 503),
-        (SystemError::Storage { actor: text(), why: text(), outcome: Outcome::NotExecuted }, 503),
+        (SystemError::Overloaded { what: text() }, 500),
+        (SystemError::ShuttingDown, 500),
+        (SystemError::Connect { address: text(), why: text() }, 500),
+        (SystemError::UnknownActor { actor: text() }, 500),
+        (SystemError::WrongNode { actor: text(), why: text() }, 500),
+        (SystemError::UnknownNode { node }, 500),
+        (SystemError::UnknownName { name: text() }, 500),
+        (SystemError::NodeReplaced { old: node, new: node }, 500),
+        (SystemError::ActorStopped { outcome: Outcome::NotExecuted }, 500),
+        (SystemError::Storage { actor: text(), why: text(), outcome: Outcome::NotExecuted }, 500),
         (SystemError::Panicked { method: text(), message: None }, 500),
         (SystemError::BadArguments { method: text(), why: text() }, 500),
     ]
@@ -72,7 +71,7 @@ impl Front {
 }
 
 #[tokio::test]
-async fn an_error_of_the_system_stays_one_through_a_front_actor() {
+async fn a_front_actor_that_passes_an_error_on_never_asks_its_client_to_retry() {
     let node = Node::builder().start().await.unwrap();
     node.register("front", &node.spawn(Front)).unwrap();
     let web =
@@ -81,14 +80,16 @@ async fn an_error_of_the_system_stays_one_through_a_front_actor() {
         for (at, (error, status)) in errors().into_iter().enumerate() {
             let answer =
                 web.send(hyper::Request::post(format!("/front/{method}")), json!({ "at": at }).to_string()).await;
+            // An error of the user's own has the code that it states, and this one states none.
+            let status = if method == "wrapped" { 422 } else { status };
             assert_eq!((answer.status, &answer.json()["outcome"]), (status, &json!("executed")), "{method}: {error}");
         }
     }
-    for (method, status) in [("delegated", 503), ("nested", 401), ("wrapped", 422)] {
+    for (method, status) in [("delegated", 500), ("nested", 401), ("wrapped", 422)] {
         assert_eq!(web.post(&format!("/front/{method}"), "").await.0, status, "{method}");
     }
-    for method in ["Plain", "Call", "Nested", "Wrapped"] {
-        for (at, code) in [(0, Code::DeadlineExceeded), (1, Code::Unavailable)] {
+    for method in ["Plain", "Call", "Nested"] {
+        for (at, code) in [(0, Code::DeadlineExceeded), (1, Code::Internal)] {
             let status = unary(web.0, &format!("front.Front/{method}"), &[varint(number("at"), at)]).await.unwrap_err();
             assert_eq!(status.code(), code, "{method}: {status}");
         }
