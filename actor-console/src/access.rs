@@ -30,7 +30,9 @@ pub(crate) struct Permissions {
 /// Why a request was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
-    #[error("this console does not know the host name {0:?}: use an IP address, or `ConsoleBuilder::allow_host`")]
+    #[error(
+        "this console does not know the host name {0:?}: use an IP address, the right token, or `ConsoleBuilder::allow_host`"
+    )]
     Host(String),
     #[error("other web pages may not use this console")]
     Page,
@@ -58,7 +60,7 @@ impl Access {
     /// Checks the host name in a request, against DNS rebinding.
     ///
     /// A foreign page can point its own name to this machine, and then counts as the same origin. Its requests still
-    /// carry that name.
+    /// carry that name. Such a page does not know the token, so a request with the right one may have any name.
     pub(crate) fn check_host(&self, headers: &HeaderMap) -> Result<(), Refusal> {
         // Every browser sends the header, so a request without it is not from a page.
         let Some(host) = text(headers, &HOST) else { return Ok(()) };
@@ -67,6 +69,7 @@ impl Access {
         let is_address =
             name.parse::<Ipv4Addr>().is_ok() || in_brackets.is_some_and(|name| name.parse::<Ipv6Addr>().is_ok());
         if is_address
+            || self.is_token_right(headers)
             || name.eq_ignore_ascii_case("localhost")
             || self.hosts.iter().any(|known| known.eq_ignore_ascii_case(name))
         {
@@ -87,11 +90,15 @@ impl Access {
         if has_foreign_origin || is_from_other_site {
             return Err(Refusal::Page);
         }
-        let Some(token) = &self.token else { return Ok(()) };
+        if self.token.is_none() || self.is_token_right(headers) { Ok(()) } else { Err(Refusal::Token) }
+    }
+
+    fn is_token_right(&self, headers: &HeaderMap) -> bool {
+        let Some(token) = &self.token else { return false };
         let given = text(headers, &AUTHORIZATION).and_then(|value| value.split_once(' '));
         let given = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, token)| token);
         let is_right = given.is_some_and(|given| token.as_bytes().ct_eq(given.trim().as_bytes()).into());
-        if is_right && !token.is_empty() { Ok(()) } else { Err(Refusal::Token) }
+        is_right && !token.is_empty()
     }
 }
 

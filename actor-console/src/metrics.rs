@@ -46,6 +46,9 @@ pub(crate) fn text(
             if !calls.error_type.is_empty() {
                 labels.push(("error_type", &*calls.error_type));
             }
+            if let Some(code) = calls.code {
+                labels.push(("rpc_response_status_code", code.name()));
+            }
             out.histogram(&labels, &calls.latency);
         }
     }

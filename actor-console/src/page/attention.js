@@ -2,18 +2,15 @@
 
 import { count, duration, plural, short } from "./format.js";
 
-/** Actors that crashed in the last minute, by type and reason: `{ actor_type, reason, many }`. */
+/** The types of actors that have crashed in the last minute, each with its latest reason and all its crashes: `{ actor_type, reason, many }`. */
 export function recentCrashes(cluster) {
-  const crashes = new Map();
-  for (const exit of cluster.all("exits")) {
-    if (!exit.failed || cluster.at - exit.at > 60) continue;
-    const key = `${exit.actor_type} ${exit.reason}`;
-    const crash = crashes.get(key) ?? { actor_type: exit.actor_type, reason: exit.reason, many: 0 };
-    crash.many += 1;
-    crashes.set(key, crash);
-  }
-  return [...crashes.values()].sort((a, b) => b.many - a.many);
+  const recent = cluster.all("exits").filter((exit) => exit.failed && cluster.at - exit.at <= 60).sort((a, b) => b.at - a.at);
+  const describe = ([{ actor_type, reason }]) => ({ actor_type, reason, many: crashesOf(cluster, actor_type) });
+  return [...Map.groupBy(recent, (exit) => exit.actor_type).values()].map(describe).sort((a, b) => b.many - a.many);
 }
+
+/** How often actors of a type have crashed. The lists of exits cannot tell, because they keep only the latest. */
+export const crashesOf = (cluster, type) => cluster.all("types").reduce((sum, one) => sum + (one.name === type ? one.failed : 0), 0);
 
 const PROBLEMS = {
   shutting_down: "Shutting down", refused: "A contact is refused", alone: "Not in the cluster", store_down: "The store does not work",
@@ -39,8 +36,7 @@ function failingMethods(cluster) {
   const isReported = (method) => failing.some((other) => other.side === "callee" && other.actor_type === method.actor_type && other.method === method.method);
   return failing.filter((method) => method.side === "callee" || !isReported(method)).map((method) => {
     const { calls, failures } = method.recent;
-    // The two counts of a busy node are not taken at the same instant.
-    const percent = Math.min(100, Math.round((100 * failures) / calls));
+    const percent = Math.round((100 * failures) / calls);
     const what = method.method ? `${short(method.actor_type)}.${method.method}` : "unknown methods";
     const text = `${percent}% of the calls ${method.side === "callee" ? "of" : "to"} ${what} fail`;
     return { level: "warn", text, more: `${plural(failures, "failure")} in the last 30 s`, link: `#/methods?sort=failures&side=${method.side}` };
@@ -55,7 +51,7 @@ export function attention(cluster) {
   }
   found.push(...problems(cluster));
   for (const crash of recentCrashes(cluster)) {
-    const text = `${short(crash.actor_type)} crashed ${crash.many === 1 ? "once" : `${count(crash.many)} times`} in the last minute`;
+    const text = `${short(crash.actor_type)} crashed in the last minute${crash.many > 1 ? `, and ${count(crash.many)} times in all` : ""}`;
     found.push({ level: "bad", text, more: crash.reason, link: "#/failures?show=crashes" });
   }
   const stuck = Map.groupBy(cluster.all("stuck"), (actor) => `${actor.actor_type} ${actor.running?.method ?? ""}`);

@@ -2,7 +2,7 @@
 
 import { Cluster } from "./data.js";
 import { h, patch, s } from "./dom.js";
-import { clock, plural } from "./format.js";
+import { clock, count, plural } from "./format.js";
 import { SignInNeeded, get, post, signIn } from "./server.js";
 import { recentCrashes } from "./attention.js";
 import * as actors from "./views/actors.js";
@@ -34,6 +34,9 @@ const app = document.getElementById("app");
 const cluster = new Cluster();
 let extra = null;
 let paused = false;
+/** Why the latest report has not arrived. Only another report ends this. */
+let outage = null;
+/** Why a view could not load what it needs besides. */
 let problem = null;
 let loading = 0;
 let timer = 0;
@@ -50,7 +53,7 @@ async function refresh({ all = true } = {}) {
   const mine = ++loading;
   const to = route();
   try {
-    if (all || !cluster.report) cluster.update(await get("/api/cluster"));
+    if (all || outage || !cluster.report) await loadReport();
     const loaded = (await VIEWS[to.name].view.load?.(to, cluster)) ?? null;
     // The user has gone elsewhere in the meantime.
     if (mine !== loading) return;
@@ -64,6 +67,16 @@ async function refresh({ all = true } = {}) {
   if (!paused && !document.hidden) timer = setTimeout(refresh, PERIOD);
 }
 
+async function loadReport() {
+  try {
+    cluster.update(await get("/api/cluster"));
+    outage = null;
+  } catch (error) {
+    outage = error.message;
+    throw error;
+  }
+}
+
 function render() {
   if (!cluster.report) {
     return patch(app.firstChild, h("p", { class: "loading" }, `The console does not answer: ${problem}`));
@@ -71,7 +84,7 @@ function render() {
   const to = route();
   const shown = VIEWS[to.name].view.show(cluster, to, extra);
   document.title = `${shown.title} · ${clusterName()}`;
-  const page = h("div", { class: "frame" }, side(to), h("main", null, top(to), head(shown), h("div", { "data-key": `${to.name}/${to.id}` }, shown.body)));
+  const page = h("div", { class: "frame" }, side(to), h("main", null, top(to), notice(), head(shown), h("div", { "data-key": `${to.name}/${to.id}` }, shown.body)));
   patch(app.firstChild, page);
 }
 
@@ -96,7 +109,7 @@ function badge(name) {
   }
   if (name === "failures") {
     const many = recentCrashes(cluster).reduce((sum, crash) => sum + crash.many, 0);
-    return many > 0 && h("span", { class: "badge bad", title: "in the last minute" }, many);
+    return many > 0 && h("span", { class: "badge bad", title: "crashes of the types that have crashed in the last minute" }, count(many));
   }
   return null;
 }
@@ -104,12 +117,18 @@ function badge(name) {
 function top(to) {
   const search = to.options.get("search") ?? "";
   const hint = to.name === "entities" ? "Find an entity by its key" : "Find an actor by name, type or id, or an entity by its key";
-  const state = problem ? ["bad", `Not updated since ${clock(cluster.at)}`] : paused ? ["warn", `Paused at ${clock(cluster.at)}`] : ["good", "Live"];
+  const state = outage ? ["bad", `Not updated since ${clock(cluster.at)}`] : paused ? ["warn", `Paused at ${clock(cluster.at)}`] : ["good", "Live"];
   return h("div", { class: "top" },
     h("form", { class: "search", role: "search" },
       s("svg", { viewBox: "0 0 24 24", "aria-hidden": "true" }, s("circle", { cx: 11, cy: 11, r: 7 }), s("path", { d: "m20 20-4-4" })),
       h("input", { type: "search", name: "search", value: search, placeholder: hint, "aria-label": hint, autocomplete: "off" })),
-    h("button", { type: "button", class: "live", title: problem ?? (paused ? "Continue" : "Pause") }, h("span", { class: `dot ${state[0]}` }), state[1]));
+    h("button", { type: "button", class: "live", title: outage ?? (paused ? "Continue" : "Pause") }, h("span", { class: `dot ${state[0]}` }), state[1]));
+}
+
+/** Says that what the page shows is old. */
+function notice() {
+  const text = outage ? `This data is old. It is from ${clock(cluster.at)}, and the console has not answered since: ${outage}` : problem && `This view could not be updated: ${problem}`;
+  return h("p", { class: "notice", role: "alert", hidden: !text }, text);
 }
 
 const head = ({ title, summary, tools }) =>

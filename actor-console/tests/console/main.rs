@@ -9,16 +9,21 @@ mod browser;
 mod chromium;
 mod common;
 mod counts;
+#[cfg(unix)]
 mod drill;
 #[cfg(unix)]
 mod editing;
 mod entities;
 mod health;
+#[cfg(unix)]
+mod operating;
 mod prometheus;
 mod server;
 mod shop;
 mod snapshot;
 mod stored;
+#[cfg(unix)]
+mod tab;
 mod telemetry;
 #[cfg(feature = "terminal")]
 mod terminal;

@@ -227,7 +227,8 @@ async fn metrics_label_the_durations_of_failed_calls() {
     }
     let console = Console::serve(&node, "127.0.0.1:0").await.unwrap();
     let text = get(console.address(), "/metrics").await.body;
-    for line in [r#"Hop/quickly"} 2"#, r#"Hop/quickly",error_type="alloc::string::String"} 1"#] {
+    let failed = r#"Hop/quickly",error_type="alloc::string::String",rpc_response_status_code="FailedPrecondition"} 1"#;
+    for line in [r#"Hop/quickly"} 2"#, failed] {
         let is_it = |one: &str| one.starts_with("rpc_server_call_duration_seconds_count{") && one.ends_with(line);
         assert!(text.lines().any(is_it), "no {line} in {text}");
     }

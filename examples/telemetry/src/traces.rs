@@ -1,4 +1,4 @@
-//! Sends spans to an OpenTelemetry collector. Copy this file into your program.
+//! Sends spans to an OpenTelemetry collector, and writes the log. Copy this file into your program.
 
 use distributed_actor::{TraceParent, TracePropagator};
 use opentelemetry::{
@@ -9,7 +9,14 @@ use opentelemetry_otlp::{ExporterBuildError, SpanExporter};
 use opentelemetry_sdk::{Resource, trace::SdkTracerProvider};
 use tracing::{Level, Span};
 use tracing_opentelemetry::OpenTelemetrySpanExt;
-use tracing_subscriber::{Layer, filter::Targets, layer::SubscriberExt, registry, util::SubscriberInitExt};
+use tracing_subscriber::{
+    Layer,
+    filter::{LevelFilter, Targets},
+    fmt,
+    layer::SubscriberExt,
+    registry,
+    util::SubscriberInitExt,
+};
 
 /// Connects the spans of all nodes in one trace.
 pub struct OpenTelemetry;
@@ -44,7 +51,8 @@ impl TracePropagator for OpenTelemetry {
     }
 }
 
-/// Starts to send spans to `OTEL_EXPORTER_OTLP_ENDPOINT`, or else to a collector on this machine.
+/// Starts to send spans to `OTEL_EXPORTER_OTLP_ENDPOINT`, or else to a collector on this machine. The log goes to
+/// the standard error.
 ///
 /// Spans are sent in batches. Call `shutdown` before the program ends, so that the last ones leave, too.
 pub fn export(service: &str) -> Result<SdkTracerProvider, ExporterBuildError> {
@@ -53,8 +61,11 @@ pub fn export(service: &str) -> Result<SdkTracerProvider, ExporterBuildError> {
         .with_batch_exporter(SpanExporter::builder().with_tonic().build()?)
         .build();
     // The spans of calls, and those of this program. The exporter makes spans, too, and must not export them.
-    let wanted = Targets::new().with_target("distributed_actor", Level::INFO).with_target("telemetry", Level::INFO);
-    let layer = tracing_opentelemetry::layer().with_tracer(provider.tracer("distributed-actor"));
-    registry().with(layer.with_filter(wanted)).init();
+    let program = env!("CARGO_CRATE_NAME");
+    let wanted = Targets::new().with_target("distributed_actor", Level::INFO).with_target(program, Level::INFO);
+    let spans = tracing_opentelemetry::layer().with_tracer(provider.tracer("distributed-actor"));
+    // A program has only one subscriber, so this one also writes the log.
+    let log = fmt::layer().with_writer(std::io::stderr);
+    registry().with(spans.with_filter(wanted)).with(log.with_filter(LevelFilter::INFO)).init();
     Ok(provider)
 }

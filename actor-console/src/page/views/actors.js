@@ -43,6 +43,9 @@ function many(cluster, search, loaded) {
   };
 }
 
+/** All children of these supervisors, and of the supervisors among them. */
+const supervised = (supervisors) => supervisors.flatMap(({ children }) => children.flatMap((child) => [child, ...supervised(child.supervisor ? [child.supervisor] : [])]));
+
 function one(cluster, id, actor) {
   const [node, instance] = id.split(".");
   const place = ["#", instance, " on ", nodeLink(cluster, node)];
@@ -51,7 +54,12 @@ function one(cluster, id, actor) {
     const body = !actor ? empty("Loading …", "") : exit ? empty(`${short(exit.actor_type)} ended at ${clock(exit.at)}`, exit.reason) : empty("This actor does not run", actor.error);
     return { title: exit ? short(exit.actor_type) : "Actor", summary: place, body: panel(null, null, body) };
   }
-  const { summary, mailbox_length_max: room, waiting, links, failures } = actor;
+  const { summary, mailbox_length_max: room, waiting, links } = actor;
+  const child = supervised(cluster.all("supervisors")).find((one) => one.actor === id);
+  const crashes = cluster.all("exits").filter((exit) => exit.failed && exit.actor === id).map((exit) => ({ at: exit.at, method: "crash", error: exit.reason }));
+  // Alike failures are shown once.
+  const failures = [...Map.groupBy([...actor.failures, ...crashes].sort((a, b) => b.at - a.at), (one) => `${one.method}\n${one.error}`).values()].map(([latest]) => latest);
+  if (!crashes.length && child?.restarts > 0) failures.push({ at: null, method: "restart", error: child.last_exit });
   const full = summary.queue / room;
   // Calls that came the same way are counted.
   const ways = [...Map.groupBy(waiting, (waiting) => [waiting.method, ...waiting.callers].join("\n")).values()].sort((a, b) => b.length - a.length);
@@ -67,11 +75,12 @@ function one(cluster, id, actor) {
         fact("Runs", summary.running ? summary.running.method : "nothing now"),
         summary.running && fact("For", h("span", { class: summary.running.running_seconds > 1 && "warn" }, duration(summary.running.running_seconds))),
         fact("Queue", room === UNBOUNDED ? count(summary.queue) : `${count(summary.queue)} of ${count(room)}`, bar(full, full >= 1 ? "bad" : full > 0.5 ? "warn" : "")),
+        child && fact("Restarts", h("span", { class: child.restarts > 0 && "bad" }, count(child.restarts))),
         fact("Type", h("span", { class: "mono" }, summary.actor_type)), fact("Id", h("span", { class: "mono" }, id))))),
       summary.problem && panel(null, null, h("div", { class: "body warn" }, summary.problem)),
       h("div", { class: "columns start" },
         panel("Calls that wait for it", { class: "c6" }, ways.length ? table([["Method"], ["Called by"], ["", "right"]], ways.map(call)) : empty("Nothing waits", "")),
-        panel("Latest failures", { class: "c6" }, failures.length ? table([["Time"], ["Method"], ["Error"]], failures.map((failure) => h("tr", null, h("td", { class: "tight" }, clock(failure.at)), h("td", null, method(failure.method)), h("td", { class: "reason" }, failure.error)))) : empty("No failures", ""))),
+        panel("Latest failures", { class: "c6" }, failures.length ? table([["Time"], ["Method"], ["Error"]], failures.map((failure) => h("tr", null, h("td", { class: "tight" }, failure.at && clock(failure.at)), h("td", null, method(failure.method)), h("td", { class: "reason" }, failure.error)))) : empty("No failures", ""))),
       links.length > 0 && panel("Linked actors", null, h("ul", { class: "attention body" }, links.map((link) => h("li", null, actorLink(cluster, link))))),
     ],
   };

@@ -1,5 +1,6 @@
 //! Causes the usual incidents in real processes, and reads their logs, metrics, health checks and consoles. `.ci/servers` runs this.
 
+mod alerts;
 mod program;
 mod server;
 
@@ -12,10 +13,11 @@ use tokio::{
 };
 
 use self::{
+    alerts::Watch,
     program::{NextCatalog, Shop, catalog::TOKEN},
     server::Server,
 };
-use crate::common::get;
+use crate::{common::get, tab::Tab};
 
 const CALLS: &str = "rpc_server_call_duration_seconds_count";
 const FAILURES: &str = "rpc_server_call_failures_total";
@@ -31,7 +33,7 @@ struct Drill {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Chromium: see `.ci/servers`"]
+#[ignore = "needs Chromium and promtool: see `.ci/servers`"]
 async fn the_servers_tell_the_truth_in_each_incident() {
     let folder = tempfile::tempdir().unwrap();
     let mut drill = Drill::start(folder.path()).await;
@@ -41,8 +43,10 @@ async fn the_servers_tell_the_truth_in_each_incident() {
     drill.tokens_are_wrong().await;
     drill.only_old_servers_run().await;
     drill.one_shop_loses_its_database().await;
-    drill.a_shop_is_overloaded().await;
+    drill.a_database_is_read_only().await;
     drill.a_port_is_wrong(folder.path()).await;
+    drill.the_only_catalog_dies_and_is_restarted().await;
+    drill.a_shop_is_overloaded().await;
 }
 
 impl Drill {
@@ -68,6 +72,8 @@ impl Drill {
     }
 
     async fn all_is_well(&self) {
+        let servers = [&self.north, &self.south, &self.catalog];
+        let watch = Watch::begin(&servers).await;
         // Each second order is for an item that the shop does not sell.
         let _orders = keep_ordering(&self.shop(&self.north, TOKEN), &["tea", "gold"], 0);
         for _ in 0..50 {
@@ -77,7 +83,8 @@ impl Drill {
         let page = self.north.page("well", &["All 2 nodes are up, and all is well", "1 peer", " /s"]).await;
         assert!(page.contains("Own errors") && !page.contains("tile bad"), "{page}");
         self.catalog.page("well-behind", &["The node is up, and all is well"]).await;
-        for server in [&self.north, &self.south, &self.catalog] {
+        watch.assert_alerts(&servers, &[]).await;
+        for server in servers {
             assert_eq!(server.lines(&["WARN"]), [""; 0]);
             assert_eq!(get(server.console, "/readyz").await.status, 200);
             assert_eq!(server.metric("actor_node_problems", &[]).await, 0.0);
@@ -156,6 +163,64 @@ impl Drill {
             }
         };
         timeout(Duration::from_secs(120), is_used_again).await.unwrap();
+    }
+
+    async fn a_database_is_read_only(&mut self) {
+        self.north.set_database("read-only").await;
+        self.north.line(&["DATABASE read-only"]).await;
+        let watch = Watch::begin(&[&self.north]).await;
+        let shop = self.shop(&self.north, TOKEN);
+        for _ in 0..70 {
+            shop.save().await.unwrap_err();
+        }
+        self.north.line(&["WARN", "a method has failed", "Shop", "save", "read-only transaction"]).await;
+        assert_eq!(self.north.lines(&["WARN", "a method has failed"]).len(), 1);
+        assert_eq!(self.north.metric(CALLS, &["Shop/save", "rpc_response_status_code=\"Internal\""]).await, 70.0);
+        watch.assert_alerts(&[&self.north], &[("CallsFail", "north")]).await;
+
+        let writer = tokio::spawn(async move {
+            while shop.save().await.is_err() {
+                sleep(Duration::from_millis(20)).await;
+            }
+        });
+        self.north.page("read-only", &["100% of the calls of Shop.save fail"]).await;
+        self.north.set_database("up").await;
+        writer.await.unwrap();
+    }
+
+    async fn the_only_catalog_dies_and_is_restarted(&mut self) {
+        let shop = self.shop(&self.north, TOKEN);
+        let _orders = keep_ordering(&shop, &["tea"], 0);
+        let mut tab = Tab::open(&self.catalog.url()).await;
+        tab.run("await find('button.live', 'Live')").await;
+        let watch = Watch::begin(&[&self.north, &self.catalog]).await;
+
+        self.catalog.kill().await;
+        self.north.line(&["WARN", "a replica of `catalog` is down"]).await;
+        for _ in 0..100 {
+            shop.order("tea".into(), 0).await.unwrap_err();
+        }
+        let alerts = [("AllNodesDown", "catalog"), ("CallsGetNoReply", "north"), ("ReplicaDown", "north")];
+        watch.assert_alerts(&[&self.north], &alerts).await;
+        let is_old = "await find('.notice:not([hidden])', 'This data is old'); await click('.side a', 'Methods');
+            await find('h1', 'Methods'); return document.querySelector('button.live').textContent";
+        assert!(tab.run(is_old).await.as_str().unwrap().starts_with("Not updated since"));
+
+        self.catalog.restart().await;
+        self.north.line(&["INFO", "a replica of `catalog` is back"]).await;
+        // One customer orders at most 50 times a second.
+        let rate = "await find('button.live', 'Live'); await find('.notice[hidden]');
+            for (;;) {
+                const rate = parseFloat((await find('tbody tr', 'price')).cells[1].textContent);
+                if (rate > 0) return rate;
+                await new Promise((resolve) => setTimeout(resolve, 100));
+            }";
+        let rate = tab.run(rate).await.as_f64().unwrap();
+        assert!(rate <= 60.0, "{rate}");
+        let servers = [&self.north, &self.catalog];
+        let watch = Watch::begin(&servers).await;
+        assert_eq!(shop.order("tea".into(), 0).await, Ok(350));
+        watch.assert_alerts(&servers, &[]).await;
     }
 
     async fn a_shop_is_overloaded(&self) {

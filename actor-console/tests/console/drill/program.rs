@@ -5,11 +5,8 @@
 pub(super) mod catalog;
 
 use std::{
-    env,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+    env, io,
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -32,7 +29,7 @@ pub(super) const BEHIND: &str = "DRILL_BEHIND";
 #[derive(Clone)]
 pub(super) struct Shop {
     catalog: ActorRef<dyn Catalog>,
-    has_database: Arc<AtomicBool>,
+    database: Arc<Mutex<String>>,
 }
 
 #[distributed_actor]
@@ -40,12 +37,20 @@ impl Shop {
     /// Returns the price of an order, whose database takes this many milliseconds.
     #[distributed]
     pub(super) async fn order(&self, item: String, time: u64) -> Result<u64, String> {
-        if !self.has_database.load(Relaxed) {
+        if *self.database.lock().unwrap() == "down" {
             return Err("no database".into());
         }
         let price = self.catalog.price(item).await.map_err(|error| error.to_string())?;
         sleep(Duration::from_millis(time)).await;
         Ok(price)
+    }
+
+    #[distributed]
+    pub(super) fn save(&self) -> io::Result<()> {
+        if *self.database.lock().unwrap() == "read-only" {
+            return Err(io::Error::other("cannot execute INSERT in a read-only transaction"));
+        }
+        Ok(())
     }
 
     #[distributed]
@@ -65,18 +70,18 @@ pub(super) trait NextCatalog {
     async fn stock(&self, item: String) -> u64;
 }
 
-/// Runs a server if the drill has started this process. Each line of the input says whether its database is `up` or `down`.
+/// Runs a server if the drill has started this process. Each line of the input is the state of its database.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_process_of_a_server() {
     let Ok(behind) = env::var(BEHIND) else { return };
     rlimit::increase_nofile_limit(8192).unwrap();
     let builder = Node::builder().from_env("CATALOG").unwrap();
     let node = start_server(builder.propagate_traces(Observer::install_printing())).await.unwrap();
-    let has_database = Arc::new(AtomicBool::new(true));
+    let database = Arc::new(Mutex::new("up".to_owned()));
     if !behind.is_empty() {
         let addresses: Vec<&str> = behind.split(' ').collect();
         let catalog = ActorRef::with_credential(&node.replicas(addresses, "catalog").unwrap(), TOKEN);
-        let shop = Shop { catalog, has_database: has_database.clone() };
+        let shop = Shop { catalog, database: database.clone() };
         let options = distributed_actor::SpawnOptions::new().concurrency(16);
         node.register("shop", &node.spawn_cloned_with(shop, options)).unwrap();
     }
@@ -86,13 +91,13 @@ async fn the_process_of_a_server() {
     let mut input = BufReader::new(stdin()).lines();
     let mut outage = None;
     while let Some(line) = input.next_line().await.unwrap() {
-        let is_up = line == "up";
-        has_database.store(is_up, Relaxed);
-        if is_up {
-            drop(outage.take());
-        } else {
+        database.lock().unwrap().clone_from(&line);
+        if line == "down" {
             outage = Some(node.not_ready("the database at db.internal is down"));
+        } else {
+            drop(outage.take());
         }
+        println!("\nDATABASE {line}");
     }
     node.shutdown().await;
 }

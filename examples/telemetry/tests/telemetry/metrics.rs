@@ -32,6 +32,7 @@ async fn an_exporter_receives_the_calls_of_both_sides_and_the_running_actors() {
     server.register("till", &till).expect("the name is free");
     server.publish_metrics(Duration::from_secs(10));
     let labels = r#"rpc_system_name="distributed_actor",rpc_method="telemetry::metrics::Till/pay""#;
+    let error = r#"error_type="alloc::string::String",rpc_response_status_code="FailedPrecondition""#;
 
     till.pay(5).await.expect("it is paid");
     let _ = till.pay(0).await;
@@ -40,7 +41,7 @@ async fn an_exporter_receives_the_calls_of_both_sides_and_the_running_actors() {
     for line in [
         "# TYPE rpc_server_call_duration_seconds histogram".into(),
         format!("rpc_server_call_duration_seconds_count{{{labels}}} 1"),
-        format!("rpc_server_call_duration_seconds_count{{{labels},error_type=\"alloc::string::String\"}} 1"),
+        format!("rpc_server_call_duration_seconds_count{{{labels},{error}}} 1"),
         format!("rpc_server_call_duration_seconds_bucket{{{labels},le=\"+Inf\"}} 1"),
         format!("rpc_server_call_failures_total{{{labels}}} 1"),
         r#"actor_running{actor_type="telemetry::metrics::Till"} 1"#.into(),
