@@ -33,7 +33,11 @@ impl ErrorType {
         let rules = method.error_rules();
         // An error that cannot be encoded changes its type on its way, and has to keep its class.
         let name = rules.name.map_or(name, |declared| declared());
-        let code = stated_code.unwrap_or(rules.default_code);
+        let code = match stated_code.unwrap_or(rules.default_code) {
+            // The error may be that of another call, which says nothing about what this method has changed.
+            Code::Unavailable if method.is_delegating() => Code::Internal,
+            code => code,
+        };
         Self { name, code, is_code_stated: stated_code.is_some(), is_own: true, may_have_run: true }
     }
 

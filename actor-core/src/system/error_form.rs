@@ -42,6 +42,8 @@ const NESTED_WRAPPER: u8 = 9;
 const CODED_ERROR: u8 = 10;
 /// A type that implements only `Display` and `Coded`.
 const CODED_DISPLAY: u8 = 11;
+/// A type that holds any error, and implements `Coded`.
+const CODED_WRAPPER: u8 = 12;
 
 /// Returns the form of the error of the return type `$result`, under the requirement `$requirement`.
 ///
@@ -60,6 +62,7 @@ macro_rules! __error_form {
             __Forms::NESTED_IO,
             __Forms::NESTED_WRAPPER,
             __Forms::IO,
+            __Forms::CODED_WRAPPER,
             __Forms::WRAPPER,
             if $may_replace { __Forms::BOXED } else { ::core::option::Option::None },
             if $may_replace { __Forms::CODED_ERROR } else { ::core::option::Option::None },
@@ -174,7 +177,7 @@ macro_rules! forms {
     };
 }
 
-forms!(IO WRAPPER BOXED ERROR DISPLAY CODED_ERROR CODED_DISPLAY NESTED NESTED_NEVER NESTED_IO NESTED_WRAPPER);
+forms!(IO WRAPPER BOXED ERROR DISPLAY CODED_ERROR CODED_DISPLAY CODED_WRAPPER NESTED NESTED_NEVER NESTED_IO NESTED_WRAPPER);
 
 impl<Q, R> NoForm for Forms<Q, R> {}
 
@@ -220,6 +223,23 @@ impl<E: AsRef<dyn Error + Send + Sync> + From<TextError> + Send + 'static> Error
 
     fn sent(error: Self) -> TextError {
         TextError::of(error.as_ref())
+    }
+
+    fn received(error: TextError) -> Self {
+        error.into()
+    }
+}
+
+impl<E: AsRef<dyn Error + Send + Sync> + From<TextError> + Coded + Send + 'static> ErrorForm<CODED_WRAPPER> for E {
+    type Received = Self;
+    type Sent = TextError;
+
+    fn returned(self) -> Self {
+        <Self as ErrorForm<CODED_WRAPPER>>::sent(self).into()
+    }
+
+    fn sent(error: Self) -> TextError {
+        TextError::of(error.as_ref()).with_code(returned_code(&error))
     }
 
     fn received(error: TextError) -> Self {
@@ -386,7 +406,7 @@ macro_rules! converted {
     )*};
 }
 
-converted!(IO WRAPPER BOXED ERROR DISPLAY CODED_ERROR CODED_DISPLAY NESTED NESTED_NEVER NESTED_IO NESTED_WRAPPER);
+converted!(IO WRAPPER BOXED ERROR DISPLAY CODED_ERROR CODED_DISPLAY CODED_WRAPPER NESTED NESTED_NEVER NESTED_IO NESTED_WRAPPER);
 
 fn map_reply<T: 'static, U: 'static>(reply: Delegated<T>, map: fn(T) -> U) -> Delegated<U> {
     Delegated(match reply.0 {

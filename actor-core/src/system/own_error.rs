@@ -5,7 +5,7 @@ use std::{
     error::Error,
 };
 
-use actor_wire::returned_code;
+use actor_wire::{forms, returned_code};
 
 use crate::{CallError, Code, Coded, ErrorType, MethodInfo, SystemError, TextError};
 
@@ -47,7 +47,8 @@ impl<'a> OwnError<'a> {
     /// Returns the error of the dead letter for a message to `method`. Its outcome is `Executed`.
     #[cold]
     pub(crate) fn to_failure(self, method: &MethodInfo) -> SystemError {
-        SystemError::Opaque { text: self.text(method).into() }
+        let code = self.stated_code(method).unwrap_or(Code::Internal);
+        forms::opaque(code, &self.text(method))
     }
 
     fn stated_code(self, method: &MethodInfo) -> Option<Code> {

@@ -56,6 +56,7 @@ pub(crate) struct OwnError {
     /// The error in the encoding of its call, from which gRPC makes the details of its status.
     pub(crate) encoded: Bytes,
     json: String,
+    #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values read it"))]
     pub(crate) code: actor_core::Code,
     /// `true` if `Gateway::error_status` has chosen the status.
     pub(crate) is_status_chosen: bool,
@@ -120,7 +121,13 @@ impl Failure {
     pub(crate) fn of_stream(error: &SystemError, statuses: &Statuses) -> Self {
         // The gateway's own shutdown keeps its status, whatever the application would choose.
         let is_ours = *error == SystemError::ShuttingDown;
-        let failure = Self::from(error.clone());
+        // The stream's source has passed on the error of a call of its own. A retry or a new token of the client would not help.
+        let is_passed_on = matches!(error, SystemError::Connect { .. }) || grpc(error.code()) == Code::Unauthenticated;
+        let failure = if is_passed_on {
+            Self::new(Code::Internal, text_for_stranger(error)).with_outcome(Outcome::Executed)
+        } else {
+            Self::from(error.clone())
+        };
         let chosen = if is_ours { None } else { statuses.of(error) };
         failure.with_status(chosen)
     }

@@ -2,13 +2,14 @@
 
 use std::{
     collections::BTreeMap,
+    error::Error,
     io,
     sync::{Arc, Mutex},
 };
 
 use distributed_actor::{
     ActorRef, CallError, Delegated, Node, NodeBuilder, Outcome, Streaming, SystemError, distributed_actor,
-    error::{Code, Coded, ErrorPolicy},
+    error::{Code, Coded, ErrorPolicy, TextError},
     intercept::{Intercepted, Interceptor, Rejection},
     snapshot::{DurationSnapshot, Side, SnapshotRequest},
 };
@@ -52,6 +53,27 @@ impl Coded for Unencodable {
             Self::Database(_) => Code::Internal,
             Self::Billing(error) => error.code(),
         }
+    }
+}
+
+/// Holds any error, and states one code for all of them.
+struct Wrapper(Box<dyn Error + Send + Sync>);
+
+impl AsRef<dyn Error + Send + Sync> for Wrapper {
+    fn as_ref(&self) -> &(dyn Error + Send + Sync + 'static) {
+        &*self.0
+    }
+}
+
+impl From<TextError> for Wrapper {
+    fn from(error: TextError) -> Self {
+        Self(error.into())
+    }
+}
+
+impl Coded for Wrapper {
+    fn code(&self) -> Code {
+        Code::Aborted
     }
 }
 
@@ -121,12 +143,26 @@ impl Shop {
     }
 
     #[distributed]
+    fn wrapped(&self) -> Result<(), Wrapper> {
+        Err(Wrapper(CAUSE.into()))
+    }
+
+    #[distributed]
+    fn delegate(&self) -> Delegated<Result<(), TextError>> {
+        Delegated::new(async { Err(TextError::new(CAUSE).with_code(Code::Unavailable)) })
+    }
+
+    #[distributed]
     fn items(&self, end: String) -> Streaming<u8> {
         let first = || stream::once(async { tracing::info!("an item is read") });
         match &*end {
             "missing" => Streaming::from_results(first().map(|()| Err(Encoded::Missing(None)))),
             "file" => Streaming::from_results(first().map(|()| Err(Unencodable::Database(io::Error::other(CAUSE))))),
             "text" => Streaming::from_results(first().map(|()| Err("NOT_FOUND: users wrote this"))),
+            "backend" => {
+                let lost = || SystemError::Connect { address: "mem://backend".into(), why: CAUSE.into() };
+                Streaming::from_results(first().map(move |()| Err(lost())))
+            }
             "panic" => Streaming::new(first().map(|()| panic!("expected"))),
             _ => Streaming::new(first().map(|()| 1)),
         }
@@ -191,6 +227,8 @@ async fn fail(shop: &ActorRef<Shop>, case: usize) -> (&'static str, Code) {
         9 => (shop.pass_on(false).await.is_err(), "pass_on", Code::FailedPrecondition),
         10 => (shop.relay().await.is_err(), "relay", Code::Internal),
         11 => (shop.relay_file().await.is_err(), "relay_file", Code::Internal),
+        12 => (shop.wrapped().await.is_err(), "wrapped", Code::Aborted),
+        13 => (shop.delegate().await.is_err(), "delegate", Code::Internal),
         _ => (shop.pass_on(true).await.is_err(), "pass_on", Code::Internal),
     };
     assert!(has_failed, "{method}");
@@ -201,7 +239,7 @@ async fn fail(shop: &ActorRef<Shop>, case: usize) -> (&'static str, Code) {
 fn an_error_has_the_same_code_everywhere_and_only_a_fault_is_logged() {
     isolated_in_virtual_time(async {
         let observer = Observer::install();
-        for (case, caller) in (0..13).flat_map(|case| ["guest", "trusted", "local"].map(|caller| (case, caller))) {
+        for (case, caller) in (0..15).flat_map(|case| ["guest", "trusted", "local"].map(|caller| (case, caller))) {
             let (at_server, at_client) = (Codes::default(), Codes::default());
             let builder = Node::builder().intercept(noting(&at_server)).trust(move |_| caller == "trusted");
             let (server, local, remote) = open(builder).await;
@@ -275,6 +313,17 @@ fn the_error_that_ends_a_stream_counts_for_its_method() {
             assert_eq!(warnings.len(), usize::from(cause.is_some()), "{warnings:?}");
             assert!(warnings.iter().all(|line| line.text.contains(cause.unwrap())), "{warnings:?}");
         }
+    });
+}
+
+#[test]
+fn a_stream_that_passes_on_the_failure_of_its_backend_is_a_fault() {
+    isolated_in_virtual_time(async {
+        let observer = Observer::install();
+        let (server, _, shop) = open(Node::builder()).await;
+        assert!(shop.items("backend".into()).await.unwrap().next().await.unwrap().is_err());
+        assert_eq!(counts(&server, "items").await, [(Some(Code::Internal), 1)].into());
+        assert!(observer.warnings().concat().contains(CAUSE));
     });
 }
 

@@ -10,7 +10,7 @@ use std::{
 
 use distributed_actor::{
     ActorRef, Node, distributed_actor,
-    error::{Code, Coded},
+    error::{Code, Coded, ErrorPolicy},
     intercept::{Intercepted, Rejection},
 };
 use futures::future::join_all;
@@ -41,7 +41,7 @@ impl Shelf {
 }
 
 /// Returns the share of the calls that fail, if one of three servers answers each with this code.
-async fn share_of_failures(code: Code) -> f64 {
+async fn share_of_failures(code: Code, policy: ErrorPolicy) -> f64 {
     let mut servers = Vec::new();
     for is_odd in [true, false, false] {
         let limit = move |mut call: Intercepted| async move {
@@ -50,7 +50,7 @@ async fn share_of_failures(code: Code) -> f64 {
             }
             Ok(call.run().await)
         };
-        let server = Node::builder().listen("mem://?").intercept(limit).start().await.unwrap();
+        let server = Node::builder().listen("mem://?").intercept(limit).errors(policy.clone()).start().await.unwrap();
         server.register("shelf", &server.spawn_cloned(Shelf(is_odd.then_some(code)))).unwrap();
         servers.push(server);
     }
@@ -71,7 +71,9 @@ async fn share_of_failures(code: Code) -> f64 {
 async fn a_fault_and_a_rate_limit_are_held_against_a_server_and_a_quiet_code_is_not() {
     for (code, shares) in [(Code::NotFound, 0.3..0.37), (Code::Internal, 0.0..0.1), (Code::ResourceExhausted, 0.0..0.1)]
     {
-        let share = share_of_failures(code).await;
-        assert!(shares.contains(&share), "{code}: {share}");
+        for policy in [ErrorPolicy::default(), ErrorPolicy::None] {
+            let share = share_of_failures(code, policy).await;
+            assert!(shares.contains(&share), "{code}: {share}");
+        }
     }
 }

@@ -93,3 +93,15 @@ async fn a_connection_is_closed_once_no_reference_uses_it() {
     sleep(60 * SECOND).await;
     assert_eq!((fleet.take_runs(), fleet.switch.connections(), log.text()), (100, 1, String::new()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_that_the_program_has_asked_for_stays() {
+    let (fleet, [clerk]) = behind_cluster_ip(3).await;
+    let client = clerk.system().clone();
+    let listed: ActorRef<Clerk> = client.replicas(ADDRESSES[..2].to_vec(), "clerk").unwrap();
+    work(&listed, 10).await;
+    client.connect(ADDRESSES[0]).await.unwrap();
+    drop((clerk, listed));
+    sleep(60 * SECOND).await;
+    assert_eq!(fleet.switch.connections(), 1);
+}

@@ -5,7 +5,13 @@
 //! A session that has a user serves only the closures and addresses that have had this user: see `Inner::may_use`. If a login
 //! is refused, the node remembers that for the address, and from then on dials it only when there is a request.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use actor_core::{BoxFuture, NodeId, SystemError, later};
 use actor_wire::{IN_PAGE, Instant, now, runtime::timeout};
@@ -34,11 +40,26 @@ type Linked = Result<Arc<PeerLink>, SystemError>;
 /// Decides whether a request that was made at the given time fails with the error of an earlier dial, or dials again.
 type ReusesFailure = fn(&FailedDial, Instant) -> bool;
 
+/// `true` for a link that the program has asked for with `Node::connect`.
+#[derive(Default)]
+struct IsRequested(AtomicBool);
+
+impl PeerLink {
+    /// Returns `true` if the program wants this connection, even while no reference uses it.
+    pub(crate) fn is_requested(&self) -> bool {
+        self.state::<IsRequested>().0.load(Relaxed)
+    }
+}
+
 impl Inner {
     /// Connects to the node at `address`, and returns its id.
     pub(crate) fn connect(self: &Arc<Self>, address: Address) -> BoxFuture<'_, Result<NodeId, SystemError>> {
         let inner = self.clone();
-        let connecting = Box::pin(async move { Ok(inner.link_at(&address).await?.peer()) });
+        let connecting = Box::pin(async move {
+            let link = inner.link_at(&address).await?;
+            link.state::<IsRequested>().0.store(true, Relaxed);
+            Ok(link.peer())
+        });
         Box::pin(self.runtimes.on_runtime(self.settings.call_timeout, connecting))
     }
 

@@ -32,8 +32,7 @@ thread_local! {
 #[cold]
 pub(super) fn end_with(error: OwnError<'_>, text: &dyn Display) -> SystemError {
     if let Some(passed_on) = error.value.downcast_ref::<SystemError>() {
-        // Other errors also end a stream while all is well, as when an entity moves.
-        if matches!(passed_on, SystemError::Opaque { .. } | SystemError::Panicked { .. }) {
+        if !is_usual_end(passed_on) {
             note(ErrorType::of_stream(error.name, returned_code(passed_on)), passed_on.to_string());
         }
         return passed_on.clone();
@@ -42,6 +41,12 @@ pub(super) fn end_with(error: OwnError<'_>, text: &dyn Display) -> SystemError {
     let whole = with_causes(error.value).unwrap_or_else(|| format!("{text:#}"));
     note(ErrorType::of_stream(error.name, code), whole);
     forms::opaque(code, &text.to_string())
+}
+
+/// Returns `true` for an error that ends streams while all is well, as when an entity moves or a subscriber is slow.
+fn is_usual_end(error: &SystemError) -> bool {
+    use SystemError::{ActorStopped, Cancelled, Overloaded, ShuttingDown, WrongNode};
+    matches!(error, ActorStopped { .. } | Cancelled | Overloaded { .. } | ShuttingDown | WrongNode { .. })
 }
 
 fn note(class: ErrorType, text: String) {

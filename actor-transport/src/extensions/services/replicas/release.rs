@@ -37,10 +37,11 @@ pub(super) async fn close_when_unused(link: Arc<PeerLink>) {
     }
 }
 
-/// Returns `true` if a service, other replicas, a cluster or a shutdown decides about the connection.
+/// Returns `true` if the program, a service, other replicas, a cluster or a shutdown decides about the connection.
 fn is_taken_over(link: &PeerLink) -> bool {
     let inner = &link.inner;
     inner.stage() != NodeStage::Running
+        || link.is_requested()
         || inner.extensions.iter().any(|extension| extension.depends_on(link))
         || Services::of(inner).destinations().iter().any(|actor| [link.peer(), link.key()].contains(&actor.node()))
 }

@@ -299,6 +299,8 @@ impl<'a> Attempts<'a> {
         match error {
             SystemError::Overloaded { .. } if may_succeed_elsewhere(error) => Verdict::Refused,
             SystemError::Deadline { .. } => self.judge_silence(),
+            // The method's own error, whose type is not sent.
+            SystemError::Opaque { .. } if !error.code().is_fault() => Verdict::Replied(self.waited()),
             // The directory deals with a server that is gone, and one that lacks a method still serves the others.
             _ if may_succeed_elsewhere(error) => Verdict::Neutral,
             _ => Verdict::Failed(self.waited()),
