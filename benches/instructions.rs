@@ -177,6 +177,8 @@ async fn run(row: String, operations: u64) {
         }
         "count-pool-300" => pool(&node, 300, operations).await,
         "count-pool-3000" => pool(&node, 3000, operations).await,
+        "count-when-0" => beside_waiting(&node, 0, operations).await,
+        "count-when-900" => beside_waiting(&node, 900, operations).await,
         "count-remote" => remote!(1, |actor| actor.add(1)),
         "count-remote-64" | "count-remote-trusted-64" => remote!(64, |actor| actor.add(1)),
         "count-remote-waiting" => remote!(64, |actor| actor.add_async(1, true)),
@@ -268,6 +270,32 @@ async fn backend(node: &Node, calls: u64) {
     });
     for n in 0..calls {
         assert_eq!(asker.ask(n).await.unwrap(), n);
+    }
+}
+
+struct Gate;
+
+#[distributed_actor]
+impl Gate {
+    fn is_open(&self) -> bool {
+        false
+    }
+
+    #[distributed(when = is_open)]
+    fn pass(&self) {}
+
+    #[distributed]
+    fn knock(&self) {}
+}
+
+/// Calls an actor while that many messages wait for their condition.
+async fn beside_waiting(node: &Node, waiting: usize, calls: u64) {
+    let gate = node.spawn(Gate);
+    for _ in 0..waiting {
+        gate.pass().cast().await.unwrap();
+    }
+    for _ in 0..calls {
+        gate.knock().await.unwrap();
     }
 }
 

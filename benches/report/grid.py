@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from .tables import Data, Row, Table
 from .words import describe
 
-BY_HAND = "tokio mpsc"
+# How the summary names a hand-written contender.
+HAND_WRITTEN = {"tokio mpsc": "the channel", "the limit": "the limit"}
 
 
 @dataclass(frozen=True)
@@ -38,7 +39,7 @@ def lines(table: Table, data: Data) -> list[str]:
 
 def cell(table: Table, data: Data, row: Row) -> str:
     ratios = data.ratios(row)
-    by_hand = f" ({ratios[BY_HAND]:.2f})" if BY_HAND in ratios else ""
+    by_hand = f" ({ratios[table.by_hand]:.2f})" if table.by_hand in ratios else ""
     return f"{ratios[table.peer]:.2f}{by_hand}"
 
 
@@ -47,8 +48,8 @@ def summary(table: Table, data: Data) -> str:
     rates = over(table.peer, table, data)
     worst = min(rates, key=rates.__getitem__)
     median = f"{statistics.median(rates.values()):.2f} times {table.peer}'s rate"
-    if by_hand := over(BY_HAND, table, data):
-        median += f", and {statistics.median(by_hand.values()):.2f} times the channel's"
+    if by_hand := over(table.by_hand, table, data):
+        median += f", and {statistics.median(by_hand.values()):.2f} times {HAND_WRITTEN[table.by_hand]}'s"
     return (
         f"The median of these {len(rates)} cells is {median}. "
         f"The worst cell is `{worst}`, with {rates[worst]:.2f} times {table.peer}'s rate."

@@ -60,10 +60,8 @@ def cloned_summary() -> str:
         return statistics.median(rate for title, rate in rates.items() if title.split()[0] == server)
 
     return paragraph(
-        f"**A cloned server** has a median of {median('remote-grid', 'cloned'):.2f} times tarpc's rate, "
-        f"and {median('never-blocks', 'never_blocks'):.2f} with [`never_blocks`](docs/production.md#4-prepare-it-for-load). "
-        f"With one worker thread on each side, it has {median('remote-grid-one-worker', 'cloned'):.2f}, "
-        f"and {median('never-blocks-one-worker', 'never_blocks'):.2f} with that option."
+        f"**A cloned server** has a median of {median('remote-grid', 'cloned'):.2f} times tarpc's rate. "
+        f"With one worker thread on each side, it has {median('remote-grid-one-worker', 'cloned'):.2f}."
     )
 
 

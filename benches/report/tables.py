@@ -57,6 +57,7 @@ class Table:
     shapes: list[str] = field(default_factory=list)
     works: list[str] = field(default_factory=list)
     peer: str = ""
+    by_hand: str = ""
 
     def cell_id(self, shape: str, work: str) -> str:
         return "/".join([self.name, *shape.split(), work])

@@ -20,7 +20,7 @@ LOCAL_WORKS = {
     "timer": "sleeps for 1 ms",
     "blocking": "awaits work on another thread",
 }
-SERVERS = {"cloned": "a cloned server", "never_blocks": "a cloned server with `never_blocks`", "actor": "an actor"}
+SERVERS = {"cloned": "a cloned server", "blocking": "a cloned server with `blocking`", "actor": "an actor"}
 REMOTE_SHAPES = {
     "ask": "",
     "main": ", calling from its main thread",

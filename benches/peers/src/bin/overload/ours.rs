@@ -30,7 +30,7 @@ impl Ours {
         let node = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
         let calls = options.calls_at_once();
         let computer = match options.shape {
-            Shape::Cloned => node.spawn_cloned_with(Computer, SpawnOptions::new().concurrency(calls)),
+            Shape::Cloned => node.spawn_cloned_with(Computer, SpawnOptions::new().blocking().concurrency(calls)),
             Shape::Pool => node.spawn_pool(calls, || Computer),
             Shape::Actor => node.spawn(Computer),
         };

@@ -19,8 +19,8 @@ pub(crate) struct Cell {
 pub(crate) enum ServerKind {
     /// Runs calls side by side.
     Cloned,
-    /// A cloned server with the option `never_blocks`.
-    NeverBlocks,
+    /// A cloned server with the option `blocking`.
+    Blocking,
     /// Runs one call at a time.
     Actor,
 }
@@ -36,6 +36,8 @@ pub(crate) enum Shape {
     Fanout,
     /// Sleeps before each call.
     Paced,
+    /// Calls from a task, and is measured by processor time.
+    Cost,
     /// Starts a client, calls once, and shuts the client down.
     Visit,
 }
@@ -44,6 +46,10 @@ pub(crate) enum Shape {
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Method {
     Get,
+    /// `get` with three keys of metadata, which only this project sends.
+    Tagged,
+    /// `get` with a token that an interceptor turns into a user, which only this project does.
+    Login,
     Query,
     Compute,
     List,
@@ -63,7 +69,7 @@ impl FromStr for Cell {
         };
         let server = match server {
             "cloned" => ServerKind::Cloned,
-            "never_blocks" => ServerKind::NeverBlocks,
+            "blocking" => ServerKind::Blocking,
             "actor" => ServerKind::Actor,
             _ => return Err(format!("there is no server {server}")),
         };
@@ -72,12 +78,15 @@ impl FromStr for Cell {
             "main" => Shape::Main,
             "fanout" => Shape::Fanout,
             "paced" => Shape::Paced,
+            "cost" => Shape::Cost,
             "visit" => Shape::Visit,
             _ => return Err(format!("there is no shape {shape}")),
         };
         let (method, size) = call.split_once(':').unwrap_or((call, "1"));
         let method = match method {
             "get" => Method::Get,
+            "tagged" => Method::Tagged,
+            "login" => Method::Login,
             "query" => Method::Query,
             "compute" => Method::Compute,
             "list" => Method::List,

@@ -16,7 +16,7 @@ const FANOUT: u64 = 16;
 /// The sleep before each call, in the shape `Paced`.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// Returns thousands of calls in a second. If a timer sets the rate, that is a second of processor time.
+/// Returns thousands of calls in a second. In the shapes `Paced` and `Cost`, that is a second of processor time.
 pub(crate) async fn measure<C: Contender>(cell: Cell, server: &Server, time: Duration) -> f64 {
     let mut clients = Vec::new();
     for _ in 0..cell.clients {
@@ -30,7 +30,11 @@ pub(crate) async fn measure<C: Contender>(cell: Cell, server: &Server, time: Dur
     let used_before = server.processor_time_of_both();
     let began = Instant::now();
     let calls = call_for(cell, &clients, server.address(), time).await;
-    let took = if cell.shape == Shape::Paced { server.processor_time_of_both() - used_before } else { began.elapsed() };
+    let took = if matches!(cell.shape, Shape::Paced | Shape::Cost) {
+        server.processor_time_of_both() - used_before
+    } else {
+        began.elapsed()
+    };
     calls as f64 / took.as_secs_f64() / 1e3
 }
 
@@ -52,7 +56,7 @@ async fn call_until<C: Contender>(cell: Cell, client: C, address: String, end: I
     let mut calls = 0;
     while Instant::now() < end {
         match cell.shape {
-            Shape::Ask | Shape::Main => call(cell, &client).await,
+            Shape::Ask | Shape::Main | Shape::Cost => call(cell, &client).await,
             Shape::Fanout => {
                 join_all((0..FANOUT).map(|_| call(cell, &client))).await;
             }

@@ -1,4 +1,4 @@
-//! Measures a grid of workloads between two processes, beside tarpc.
+//! Measures a grid of workloads between two processes, beside tarpc and a bare multiplexer.
 //!
 //!     remote-grid ROUND WORKERS MILLISECONDS CELL..
 //!
@@ -9,6 +9,8 @@
 mod api;
 mod cell;
 mod contender;
+mod handler;
+mod limit;
 mod load;
 mod ours;
 mod server;
@@ -26,14 +28,15 @@ use std::{
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
-    cell::{Cell, parse},
+    cell::{Cell, Shape, parse},
     contender::Contender,
+    limit::Limit,
     ours::Ours,
     server::Server,
     tarpc::Tarpc,
 };
 
-const CONTENDERS: [&str; 2] = [Ours::NAME, Tarpc::NAME];
+const CONTENDERS: [&str; 3] = [Ours::NAME, Tarpc::NAME, Limit::NAME];
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -42,9 +45,11 @@ fn main() -> ExitCode {
         // In a child process.
         ["measure", Ours::NAME, workers, millis, cell] => measure::<Ours>(workers, millis, cell),
         ["measure", Tarpc::NAME, workers, millis, cell] => measure::<Tarpc>(workers, millis, cell),
+        ["measure", Limit::NAME, workers, millis, cell] => measure::<Limit>(workers, millis, cell),
         // In a child of that.
         ["serve", Ours::NAME, workers, cell] => serve::<Ours>(workers, cell),
         ["serve", Tarpc::NAME, workers, cell] => serve::<Tarpc>(workers, cell),
+        ["serve", Limit::NAME, workers, cell] => serve::<Limit>(workers, cell),
         [number, workers, millis, ref cells @ ..] => round(number, workers, millis, cells),
         _ => Err("usage: remote-grid ROUND WORKERS MILLISECONDS CELL..".into()),
     };
@@ -61,7 +66,9 @@ fn round(number: &str, workers: &str, millis: &str, cells: &[&str]) -> Result<()
     contenders.rotate_left(parse::<usize>(number)? % CONTENDERS.len());
     let program = env::current_exe().unwrap();
     for cell in cells {
-        for contender in contenders {
+        // The limit's client never closes its connection.
+        let is_visit = cell.parse::<Cell>()?.shape == Shape::Visit;
+        for contender in contenders.into_iter().filter(|contender| !is_visit || *contender != Limit::NAME) {
             let status = Command::new(&program).args(["measure", contender, workers, millis, cell]).status().unwrap();
             if !status.success() {
                 return Err(format!("{contender} failed in the cell {cell}"));

@@ -2,13 +2,18 @@
 
 use std::future::pending;
 
-use distributed_actor::{ActorRef, Limits, Node, SpawnOptions};
+use distributed_actor::{
+    ActorRef, Limits, Node, SpawnOptions,
+    intercept::{Ended, Intercepted, Rejection},
+};
 
 use crate::{
     api::{Api, bytes, labels},
     cell::{Cell, Method, ServerKind},
     contender::Contender,
 };
+
+const TOKEN: &str = "7c9e6679742540de944be07fc1f90ae7";
 
 #[derive(Clone)]
 pub(crate) struct Ours {
@@ -22,10 +27,14 @@ impl Contender for Ours {
     async fn serve(cell: Cell, api: Api) {
         let mut limits = Limits::default();
         limits.connections_per_address_max = limits.connections_per_listener_max;
-        let node = Node::builder().limits(limits).listen("tcp://127.0.0.1:0").start().await.unwrap();
+        let mut builder = Node::builder().limits(limits).listen("tcp://127.0.0.1:0");
+        if cell.method == Method::Login {
+            builder = builder.intercept(log_in);
+        }
+        let node = builder.start().await.unwrap();
         let api = match cell.server {
             ServerKind::Cloned => node.spawn_cloned(api),
-            ServerKind::NeverBlocks => node.spawn_cloned_with(api, SpawnOptions::new().never_blocks()),
+            ServerKind::Blocking => node.spawn_cloned_with(api, SpawnOptions::new().blocking()),
             ServerKind::Actor => node.spawn(api),
         };
         node.register("api", &api).unwrap();
@@ -33,14 +42,22 @@ impl Contender for Ours {
         pending().await
     }
 
-    async fn connect(_: Cell, address: &str) -> Self {
+    async fn connect(cell: Cell, address: &str) -> Self {
         let node = Node::builder().start().await.unwrap();
-        Self { api: node.service(address, "api").unwrap(), node }
+        let mut api = node.service(address, "api").unwrap();
+        if cell.method == Method::Login {
+            api = ActorRef::with_credential(&api, TOKEN);
+        }
+        Self { api, node }
     }
 
     async fn call(&self, method: Method, size: usize) -> usize {
         match method {
-            Method::Get => self.api.get(size as u64).await.unwrap().id as usize,
+            Method::Get | Method::Login => self.api.get(size as u64).await.unwrap().id as usize,
+            Method::Tagged => {
+                let call = self.api.get(size as u64).metadata("tenant", "north").metadata("locale", "en-GB");
+                call.metadata("request-id", "0f8fad5b-d9cb-469f-a165-70867728950e").await.unwrap().id as usize
+            }
             Method::Query => self.api.query(size as u64).await.unwrap().id as usize,
             Method::Compute => self.api.compute(size as u64).await.unwrap().id as usize,
             Method::List => self.api.list(size as u64).await.unwrap().len(),
@@ -54,4 +71,12 @@ impl Contender for Ours {
     async fn shut_down(self) {
         self.node.shutdown().await;
     }
+}
+
+async fn log_in(mut call: Intercepted) -> Result<Ended, Rejection> {
+    if call.credential() != Some(TOKEN) {
+        return Err(Rejection::unauthorized("unknown token"));
+    }
+    call.set_user("customer-4711");
+    Ok(call.run().await)
 }

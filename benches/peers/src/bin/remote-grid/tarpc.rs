@@ -1,6 +1,6 @@
 //! tarpc with its defaults, and a task for each call. It uses bincode, and JSON for what bincode cannot read.
 
-use std::{collections::HashMap, sync::Arc};
+use std::collections::HashMap;
 
 use futures::StreamExt;
 use serde_bytes::ByteBuf;
@@ -12,15 +12,13 @@ use tarpc::{
     server::{BaseChannel, Channel},
     tokio_serde::formats::{Bincode, Json},
 };
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::{Mutex, MutexGuard},
-};
+use tokio::net::{TcpListener, TcpStream};
 
 use crate::{
     api::{Api, Profile, Record, bytes, labels},
-    cell::{Cell, Method, ServerKind},
+    cell::{Cell, Method},
     contender::Contender,
+    handler::Handler,
 };
 
 #[tarpc::service]
@@ -42,20 +40,16 @@ impl Contender for Tarpc {
     const NAME: &str = "tarpc";
 
     async fn serve(cell: Cell, api: Api) {
-        let mutex = match cell.server {
-            ServerKind::Cloned | ServerKind::NeverBlocks => None,
-            ServerKind::Actor => Some(Arc::default()),
-        };
-        let handler = Handler { api, mutex };
+        let handler = Handler::new(cell, api);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         println!("{}", listener.local_addr().unwrap());
         loop {
             let (stream, _) = listener.accept().await.unwrap();
             stream.set_nodelay(true).unwrap();
             if cell.method == Method::Profiles {
-                handler.spawn_channel(Transport::from((stream, Json::default())));
+                spawn_channel(&handler, Transport::from((stream, Json::default())));
             } else {
-                handler.spawn_channel(Transport::from((stream, Bincode::default())));
+                spawn_channel(&handler, Transport::from((stream, Bincode::default())));
             }
         }
     }
@@ -73,7 +67,7 @@ impl Contender for Tarpc {
     async fn call(&self, method: Method, size: usize) -> usize {
         let context = context::current();
         match method {
-            Method::Get => self.0.get(context, size as u64).await.unwrap().id as usize,
+            Method::Get | Method::Tagged | Method::Login => self.0.get(context, size as u64).await.unwrap().id as usize,
             Method::Query => self.0.query(context, size as u64).await.unwrap().id as usize,
             Method::Compute => self.0.compute(context, size as u64).await.unwrap().id as usize,
             Method::List => self.0.list(context, size as u64).await.unwrap().len(),
@@ -88,66 +82,44 @@ impl Contender for Tarpc {
     async fn shut_down(self) {}
 }
 
-#[derive(Clone)]
-struct Handler {
-    api: Api,
-    /// Makes the server run one call at a time, as an actor does.
-    mutex: Option<Arc<Mutex<()>>>,
-}
-
-impl Handler {
-    fn spawn_channel<T>(&self, transport: T)
-    where
-        T: tarpc::Transport<Response<ServiceResponse>, ClientMessage<ServiceRequest>> + Send + 'static,
-    {
-        let calls = BaseChannel::with_defaults(transport).execute(self.clone().serve());
-        tokio::spawn(calls.for_each(|call| async { drop(tokio::spawn(call)) }));
-    }
-
-    async fn lock(&self) -> Option<MutexGuard<'_, ()>> {
-        let mutex = self.mutex.as_ref()?;
-        Some(mutex.lock().await)
-    }
+fn spawn_channel<T>(handler: &Handler, transport: T)
+where
+    T: tarpc::Transport<Response<ServiceResponse>, ClientMessage<ServiceRequest>> + Send + 'static,
+{
+    let calls = BaseChannel::with_defaults(transport).execute(handler.clone().serve());
+    tokio::spawn(calls.for_each(|call| async { drop(tokio::spawn(call)) }));
 }
 
 impl Service for Handler {
     async fn get(self, _: Context, id: u64) -> Record {
-        let _guard = self.lock().await;
-        self.api.get(id).await
+        self.in_turn(self.api.get(id)).await
     }
 
     async fn query(self, _: Context, id: u64) -> Record {
-        let _guard = self.lock().await;
-        self.api.query(id).await
+        self.in_turn(self.api.query(id)).await
     }
 
     async fn compute(self, _: Context, id: u64) -> Record {
-        let _guard = self.lock().await;
-        self.api.compute(id).await
+        self.in_turn(self.api.compute(id)).await
     }
 
     async fn list(self, _: Context, count: u64) -> Vec<Record> {
-        let _guard = self.lock().await;
-        self.api.list(count).await
+        self.in_turn(self.api.list(count)).await
     }
 
     async fn profiles(self, _: Context, count: u64) -> Vec<Profile> {
-        let _guard = self.lock().await;
-        self.api.profiles(count).await
+        self.in_turn(self.api.profiles(count)).await
     }
 
     async fn label(self, _: Context, labels: HashMap<String, String>) -> usize {
-        let _guard = self.lock().await;
-        self.api.label(labels).await
+        self.in_turn(self.api.label(labels)).await
     }
 
     async fn upload(self, _: Context, data: ByteBuf) -> usize {
-        let _guard = self.lock().await;
-        self.api.upload(data).await
+        self.in_turn(self.api.upload(data)).await
     }
 
     async fn download(self, _: Context, length: usize) -> ByteBuf {
-        let _guard = self.lock().await;
-        self.api.download(length).await
+        self.in_turn(self.api.download(length)).await
     }
 }
