@@ -73,7 +73,7 @@ pub(crate) async fn start_server(builder: NodeBuilder) -> Result<Node, Box<dyn E
 
     let prices = HashMap::from([("tea", 350), ("milk", 120)]);
     let shelf = Shelf { prices: Arc::new(prices) };
-    let options = SpawnOptions::new().never_blocks().concurrency(16); // as many as the database has connections
+    let options = SpawnOptions::new().concurrency(16); // as many as the database has connections
     let catalog = node.spawn_cloned_with(shelf, options);
     node.register("catalog", &catalog)?;
     Ok(node)

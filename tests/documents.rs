@@ -98,5 +98,6 @@ pages! {
 #[doc = include_str!("../actor-core/src/examples/child_with.md")]
 #[doc = include_str!("../actor-core/src/examples/concurrency.md")]
 #[doc = include_str!("../actor-core/src/examples/never_blocks.md")]
+#[doc = include_str!("../actor-core/src/examples/blocking.md")]
 #[doc = include_str!("../actor-transport/src/examples/spawn_pool_with.md")]
 struct Items;

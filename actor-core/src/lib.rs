@@ -150,6 +150,9 @@ pub mod __watchdog {
     pub use crate::scheduler::watchdog::{Finding, Watched, forget, wake_worker, watch};
 }
 
+#[doc(hidden)]
+pub use scheduler::running_method::RunningMethod;
+
 /// Items with which a node runs interceptors. Do not use them directly.
 #[doc(hidden)]
 pub mod __intercept {

@@ -188,6 +188,16 @@ impl Keepalive {
         true
     }
 
+    /// Returns `true` if a ping must be sent while nothing is read. Its answer cannot be timed.
+    pub(crate) fn take_unheard_ping(&mut self, now: Instant, limits: &Limits) -> bool {
+        if now < later(self.pinged, limits.ping_interval) {
+            return false;
+        }
+        self.pinged = now;
+        self.unanswered = self.unanswered.saturating_add(1);
+        true
+    }
+
     #[inline]
     pub(crate) fn pong_due(&self) -> bool {
         self.pong_due

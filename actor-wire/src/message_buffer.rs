@@ -2,6 +2,9 @@
 //!
 //! An allocator may return this much memory to the operating system when a message is dropped. The next message then
 //! waits for each of its pages, which can take longer than copying it.
+//!
+//! A message that finds no fitting buffer frees as much spare memory as it needs. So spare buffers raise the peak of a process by at
+//! most `ALWAYS_KEPT`.
 
 use std::{collections::VecDeque, mem, sync::Mutex, time::Duration};
 
@@ -10,9 +13,11 @@ use bytes::Bytes;
 use crate::{Instant, lock};
 
 /// Most bytes that are kept while no message uses them.
-const SPARE_MAX: usize = 16 * 1024 * 1024;
+const SPARE_MAX: usize = 256 * 1024 * 1024;
+/// This many bytes stay although a message needs a buffer of another length.
+const ALWAYS_KEPT: usize = 16 * 1024 * 1024;
 /// Most buffers that are kept. A search looks at all of them.
-const BUFFERS_MAX: usize = 64;
+const BUFFERS_MAX: usize = 256;
 /// Shorter messages are copied into a plain allocation, which is not reused.
 const LENGTH_MIN: usize = 4096;
 /// How long a buffer has to be unused before it is freed.
@@ -135,7 +140,11 @@ impl SpareBuffers {
     fn take(&self, length: usize) -> Option<Vec<u8>> {
         let mut spare = lock(&self.0);
         let fits = |buffer: &Vec<u8>| (length..=length.saturating_add(length / 4)).contains(&buffer.capacity());
-        let place = spare.buffers.iter().rposition(fits)?;
+        let Some(place) = spare.buffers.iter().rposition(fits) else {
+            let kept = spare.bytes.saturating_sub(length).max(ALWAYS_KEPT);
+            spare.free(|spare| spare.bytes > kept);
+            return None;
+        };
         let mut buffer = spare.buffers.remove(place)?;
         spare.bytes = spare.bytes.saturating_sub(buffer.capacity());
         spare.unused = spare.unused.min(spare.buffers.len());
@@ -189,7 +198,7 @@ mod tests {
     }
 
     fn keep(spare: &SpareBuffers, lengths: &[usize]) {
-        lengths.iter().for_each(|length| spare.keep(vec![7; *length]));
+        lengths.iter().for_each(|length| spare.keep(Vec::with_capacity(*length)));
     }
 
     fn left(spare: &SpareBuffers) -> Vec<usize> {
@@ -207,6 +216,17 @@ mod tests {
         let buffer = spare.take(100).unwrap();
         assert_eq!((buffer.len(), buffer.capacity()), (0, 125));
         assert_eq!(left(&spare), [100, 200]);
+    }
+
+    #[test]
+    fn a_message_of_another_length_frees_as_much_as_it_needs() {
+        let spare = spare();
+        let large = ALWAYS_KEPT / 4;
+        keep(&spare, &[large; 7]);
+        assert!(spare.take(2 * large).is_none());
+        assert_eq!(left(&spare), [large; 5]);
+        assert!(spare.take(2 * large).is_none());
+        assert_eq!(left(&spare), [large; 4]);
     }
 
     #[test]

@@ -194,7 +194,7 @@ fn a_cloned_server_goes_on_while_a_call_blocks_that_has_been_quick() {
         on_workers(workers, async {
             let node = node().await;
             for round in 0..ROUNDS {
-                let server = node.spawn_cloned(Clerk::default());
+                let server = node.spawn_cloned_with(Clerk::default(), SpawnOptions::new().blocking());
                 make_quick_calls(&server).await;
                 let (block, mut release) = block();
                 match round % 3 {
@@ -365,7 +365,10 @@ fn all_calls_of_a_pool_begin_although_they_have_been_quick_and_now_block() {
     const CALLS: usize = 120;
     on_workers(4, async {
         let node = node().await;
-        for pool in [node.spawn_pool(CALLS, Clerk::default), node.spawn_cloned(Clerk::default())] {
+        for pool in [
+            node.spawn_pool(CALLS, Clerk::default),
+            node.spawn_cloned_with(Clerk::default(), SpawnOptions::new().blocking()),
+        ] {
             for _ in 0..10 {
                 let quick = join_all((0..CALLS).map(|_| pool.work(None).into_future())).await;
                 assert!(quick.iter().all(Result::is_ok));
@@ -425,9 +428,11 @@ fn a_long_method_runs_although_its_caller_blocks_the_thread_that_was_to_run_it()
 fn a_fn_of_a_pool_has_no_budget_whichever_thread_it_takes() {
     on_workers(2, async {
         let node = node().await;
-        let clerks = [node.spawn_cloned(Clerk::default()), node.spawn_pool(2, Clerk::default)];
+        let clerks = [
+            node.spawn_cloned_with(Clerk::default(), SpawnOptions::new().blocking()),
+            node.spawn_pool(2, Clerk::default),
+        ];
         let readers = [node.spawn_cloned(Reader), node.spawn_pool(2, || Reader)];
-        // The first call that blocks leaves only the spare thread.
         let (block, mut release) = block();
         clerks[0].work(block).send().unwrap();
         release.begun().await;

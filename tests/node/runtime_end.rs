@@ -84,6 +84,7 @@ async fn spawn(node: &Node, server: &Node, kind: &str, sleeper: Sleeper) -> Acto
     match kind {
         "plain" => return node.spawn(sleeper),
         "cloned" => return node.spawn_cloned(sleeper),
+        "blocking" => return node.spawn_cloned_with(sleeper, SpawnOptions::new().blocking()),
         "pool" => return node.spawn_pool(1, move || sleeper.clone()),
         _ => server.register("sleeper", &server.spawn(sleeper)).unwrap(),
     }
@@ -131,7 +132,7 @@ fn calls_fail_and_waits_for_the_end_return() {
 /// Such a method has a thread of its own, so it outlasts the runtime's timers, and its call is not dropped before them.
 #[test]
 fn a_call_fails_while_its_method_still_blocks() {
-    for kind in ["cloned", "pool"] {
+    for kind in ["blocking", "pool"] {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let node = runtime.block_on(Node::builder().start()).unwrap();
         let sleeper = Sleeper::default();

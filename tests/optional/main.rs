@@ -21,6 +21,7 @@ mod switch;
 mod tab;
 
 mod all_transports;
+mod blocked_worker;
 mod client_simulation;
 mod compression;
 mod contract_protobuf;

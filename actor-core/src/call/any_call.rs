@@ -58,6 +58,14 @@ impl MethodFacts {
     }
 }
 
+/// What becomes of the arguments of a call once they are encoded and sent.
+#[derive(Clone, Copy)]
+pub(crate) enum SentArguments {
+    Keep,
+    /// Frees their memory for the next caller.
+    Drop,
+}
+
 /// The arguments of a call, and a place for its result.
 pub(crate) trait AnyCall<S: ActorSystem>: Send {
     /// Returns the place for the result.
@@ -72,12 +80,13 @@ pub(crate) trait AnyCall<S: ActorSystem>: Send {
     fn record(&self, encoder: &mut S::Encoder) -> Result<(), S::Error>;
     /// Passes the recorded call to the system.
     fn send<'a>(
-        &self,
+        &mut self,
         system: &'a S,
         id: &'a S::ActorId,
         encoder: S::Encoder,
         header: Header,
         waker: &Waker,
+        arguments: SentArguments,
     ) -> Awaited<'a, S>;
     /// Runs a method that cannot wait, and keeps its result. Does nothing for other methods.
     fn run(&mut self, actor: &mut dyn AnyActor<S>, recipient: &mut dyn Recipient<S>);
@@ -166,17 +175,23 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
     }
 
     fn send<'a>(
-        &self,
+        &mut self,
         system: &'a S,
         id: &'a S::ActorId,
         encoder: S::Encoder,
         header: Header,
         waker: &Waker,
+        arguments: SentArguments,
     ) -> Awaited<'a, S> {
         if const { M::INFO.is_local() } {
             not_encoded();
         }
-        system.untyped_remote_call::<M::Reply>(id, info_of!(M, A), Self::FACTS.types, encoder, header, waker)
+        let reply =
+            system.untyped_remote_call::<M::Reply>(id, info_of!(M, A), Self::FACTS.types, encoder, header, waker);
+        if let SentArguments::Drop = arguments {
+            self.args = None;
+        }
+        reply
     }
 
     fn run(&mut self, actor: &mut dyn AnyActor<S>, recipient: &mut dyn Recipient<S>) {

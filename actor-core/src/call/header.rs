@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_wire::{FOR_EVER, Instant, RareFields, after, forms, now};
 
-use crate::{CallScope, ChainLink, CodecError, OnceReply, Outcome, SystemError, TraceParent, later};
+use crate::{CallScope, CodecError, OnceReply, Outcome, SystemError, TraceParent, later};
 
 /// The options of a call that has begun.
 ///
@@ -193,8 +193,8 @@ impl Header {
         if self.parent.is_none() && self.rare.is_none() {
             return Vec::new();
         }
-        let links = self.parent.as_ref().map(CallScope::to_links);
-        forms::encode_chain(links, self.rare.as_deref().unwrap_or(&RareFields::default()), self.is_follow_up)
+        let chain = self.parent.as_ref().map(CallScope::to_chain);
+        forms::encode_chain(chain.as_ref(), self.rare.as_deref().unwrap_or(&RareFields::default()), self.is_follow_up)
     }
 
     /// Reads a peer's [chain](Self::encode_chain) and trace. The header's parent has to be the scope of that peer.
@@ -203,17 +203,17 @@ impl Header {
     ///
     /// # Errors
     /// If the bytes are no chain.
-    pub fn decode_chain(
+    pub fn decode_chain<'a>(
         &mut self,
-        chain: &[u8],
+        chain: &'a [u8],
         trace: Option<TraceParent>,
-        correct: impl FnOnce(&mut Vec<ChainLink>, &mut RareFields),
+        correct: impl FnOnce(&mut forms::Chain<'a>, &mut RareFields),
     ) -> Result<(), CodecError> {
         let mut rare = RareFields { trace, ..RareFields::default() };
-        let mut links = forms::decode_chain(chain, &mut rare)?;
-        correct(&mut links, &mut rare);
+        let mut decoded = forms::decode_chain(chain, &mut rare).map_err(CodecError::new)?;
+        correct(&mut decoded, &mut rare);
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
-        self.parent = CallScope::from_links(links, peer).or(self.parent.take());
+        self.parent = CallScope::from_chain(decoded, peer).or(self.parent.take());
         self.is_follow_up = forms::is_follow_up(chain);
         // The result of a call that takes effect once is kept only for a time after its deadline.
         self.may_begin_late = self.is_follow_up && rare.once.is_none();

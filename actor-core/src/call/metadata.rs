@@ -8,10 +8,17 @@ use crate::SystemError;
 
 /// The longest metadata of one call, in bytes: all keys and values together.
 const BYTES_MAX: usize = 4096;
+/// The bytes that fit in without growing. That is enough for a user, a tenant and the id of a request.
+const USUAL_BYTES: usize = 128;
 
 /// Keys and values that travel with a call, and with all calls made for it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Metadata(Vec<(Arc<str>, Arc<str>)>);
+pub(crate) struct Metadata {
+    /// All keys and values, one after the other.
+    text: String,
+    /// The lengths of each key and its value.
+    lengths: Vec<(usize, usize)>,
+}
 
 /// The two sources of a call's metadata.
 pub(super) struct MetadataParts {
@@ -32,41 +39,69 @@ impl Metadata {
 
     /// Replaces the value of the key, or adds both.
     pub(crate) fn set(&mut self, key: &str, value: &str) {
-        match self.0.iter_mut().find(|(known, _)| **known == *key) {
-            Some((_, old)) => *old = value.into(),
-            None => self.push(key, value),
+        if self.get(key).is_some() {
+            *self = self.iter().map(|(known, old)| (known, if known == key { value } else { old })).collect();
+        } else {
+            self.push(key, value);
         }
     }
 
     /// Adds a value without looking for its key, which would take quadratic time for a peer's long list.
-    pub(super) fn push(&mut self, key: &str, value: &str) {
-        self.0.push((key.into(), value.into()));
+    fn push(&mut self, key: &str, value: &str) {
+        if self.lengths.is_empty() {
+            self.text.reserve(USUAL_BYTES);
+        }
+        self.text.push_str(key);
+        self.text.push_str(value);
+        self.lengths.push((key.len(), value.len()));
     }
 
     pub(crate) fn remove(&mut self, key: &str) {
-        self.0.retain(|(known, _)| **known != *key);
+        *self = self.iter().filter(|(known, _)| *known != key).collect();
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.lengths.is_empty()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().map(|(key, value)| (&**key, &**value))
+        let mut rest = self.text.as_str();
+        self.lengths.iter().map(move |(key_length, value_length)| {
+            let (key, value);
+            (key, rest) = rest.split_at(*key_length);
+            (value, rest) = rest.split_at(*value_length);
+            (key, value)
+        })
     }
 
     /// Returns these values and, for keys that are not here, the `inherited` ones.
     pub(crate) fn inherit(&self, inherited: Option<&Self>) -> Result<Self, SystemError> {
-        let mut all = inherited.cloned().unwrap_or_default();
-        for (key, value) in self.iter() {
-            all.set(key, value);
-        }
-        let length: usize = all.iter().map(|(key, value)| key.len() + value.len()).sum();
+        let all = match inherited {
+            Some(inherited) => {
+                let mut all = inherited.clone();
+                for (key, value) in self.iter() {
+                    all.set(key, value);
+                }
+                all
+            }
+            None => self.clone(),
+        };
+        let length = all.text.len();
         if length > BYTES_MAX {
             let why = format!("it has {length} bytes, and the limit is {BYTES_MAX}").into();
             return Err(SystemError::Unencodable { method: "the metadata of a call".into(), why });
         }
         Ok(all)
+    }
+}
+
+impl<'a> FromIterator<(&'a str, &'a str)> for Metadata {
+    fn from_iter<I: IntoIterator<Item = (&'a str, &'a str)>>(pairs: I) -> Self {
+        let mut metadata = Self::default();
+        for (key, value) in pairs {
+            metadata.push(key, value);
+        }
+        metadata
     }
 }
 

@@ -2,7 +2,6 @@
 
 pub(crate) mod abandoned;
 pub(crate) mod any_call;
-mod awake;
 mod caller_types;
 pub(crate) mod cancel;
 pub(crate) mod cast;

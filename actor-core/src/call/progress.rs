@@ -10,7 +10,7 @@ use tracing::Span;
 
 use super::{
     CallOptions, CallStage,
-    any_call::{AnyCall, MethodFacts},
+    any_call::{AnyCall, MethodFacts, SentArguments},
     direct::{Begun, InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
     follow_up::{mark_follow_up, note_reply},
@@ -210,7 +210,11 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let entered = self.options.remote_span().map(Span::enter);
         let wait = header.parent.as_ref().and_then(record_remote_wait);
         let timeout = if const { S::ENFORCES_DEADLINES } { header.timeout } else { header.times_to_reply().timeout };
-        let mut reply = limit_call(system, timeout, self.call.send(system, id, encoder, header, cx.waker()));
+        // Streams end with their arguments, and the call of an entity may start again. On another system, only the arguments keep
+        // the actors alive that they refer to.
+        let are_needed = has_streams || self.callee.may_move_here() || system.internals().is_none();
+        let arguments = if are_needed { SentArguments::Keep } else { SentArguments::Drop };
+        let mut reply = limit_call(system, timeout, self.call.send(system, id, encoder, header, cx.waker(), arguments));
         if const { !S::Encoder::CARRIES_STREAMS } {
             reply = sent.end_unless_executed(reply);
         }
@@ -267,8 +271,9 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     /// with another version of the protocol from one that does not implement it.
     #[cold]
     fn of_protocol(&self, error: S::Error) -> S::Error {
-        // A remote call only encodes its arguments, while a local one moves them into its job.
-        let is_remote = self.call.has_arguments();
+        // An entity may have moved meanwhile. Its remote call keeps the arguments, while a local one moves them into its job.
+        let is_remote =
+            if self.callee.may_move_here() { self.call.has_arguments() } else { self.callee.local().is_none() };
         if !is_remote || !self.info.is_of_protocol() {
             return error;
         }

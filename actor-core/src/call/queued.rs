@@ -10,11 +10,10 @@ use std::{
     task::{Context, Poll, Waker, ready},
 };
 
-use actor_wire::{Instant, runtime::PanicWatch};
+use actor_wire::runtime::PanicWatch;
 
 use super::{
     abandoned::MethodEnding,
-    awake::awake_until,
     deadline::Expiry,
     header::Header,
     parts::CallParts,
@@ -40,7 +39,6 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     /// `None` once the method runs.
     ticket: Option<Ticket<S>>,
     expiry: Expiry,
-    awake_until: Option<Instant>,
     /// In a web page, notices a panic, after which no reply would come.
     page: PanicWatch,
     /// Set if an actor waits for this call, and has found it still queued.
@@ -110,14 +108,11 @@ impl<S: ActorSystem> PendingReply<S> {
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
-        // A call that waits behind others is not likely to end soon.
-        let awake_until = if ticket.is_none() { awake_until() } else { None };
         Self {
             reply,
             actor,
             ticket,
             expiry: Expiry::Unset,
-            awake_until,
             page: PanicWatch::default(),
             wait: None,
             has_waker: false,
@@ -219,9 +214,6 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
             ended
         } else if self.page.has_panicked(cx) {
             self.give_up(SystemError::ShuttingDown, SystemError::Cancelled)
-        } else if self.awake_until.is_some_and(|end| Instant::now() < end) {
-            cx.waker().wake_by_ref();
-            return Poll::Pending;
         } else if self.list() {
             // An end may depend on this call, and should not have to wait for the tick.
             if self.ticket.is_some() && self.actor.is_known_to_be_down() {

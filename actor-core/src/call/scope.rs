@@ -7,7 +7,10 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use actor_wire::{Instant, forms};
+use actor_wire::{
+    Instant,
+    forms::{self, Chain},
+};
 
 use super::{
     abandoned::{MethodEnding, RemoteCaller},
@@ -289,8 +292,7 @@ impl CallScope {
     /// # Errors
     /// If the metadata becomes too long.
     pub fn and_metadata(self, key: &str, value: &str) -> Result<Self, SystemError> {
-        let mut added = Metadata::default();
-        added.set(key, value);
+        let added: Metadata = [(key, value)].into_iter().collect();
         let all = added.inherit(self.metadata())?;
         Ok(Self::with_metadata(Some(self), all))
     }
@@ -333,18 +335,21 @@ impl CallScope {
     /// Returns the chain that came with a call from another node, root first; `None` if it is empty.
     #[must_use]
     pub fn from_links(mut links: Vec<ChainLink>, peer: Option<Peer>) -> Option<Self> {
-        let mut metadata = Metadata::default();
-        // On the wire, metadata has the form of further links. Separate it from the calls.
-        links.retain(|link| {
-            let Some((key, value)) = forms::metadata_in(link) else { return true };
-            metadata.push(key, value);
-            false
-        });
+        // In that form, metadata consists of further links.
+        let of_metadata: Vec<_> = links.extract_if(.., |link| forms::metadata_in(link).is_some()).collect();
+        let metadata = of_metadata.iter().filter_map(forms::metadata_in).collect();
+        Self::from_chain(Chain { calls: links, metadata }, peer)
+    }
+
+    /// Returns the scope of a chain; `None` if that is empty.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_chain(chain: Chain<'_>, peer: Option<Peer>) -> Option<Self> {
         let mut scope = None;
-        if !metadata.is_empty() {
-            scope = Some(Self::outside(peer.clone(), Some(Arc::new(metadata))));
+        if !chain.metadata.is_empty() {
+            scope = Some(Self::outside(peer.clone(), Some(Arc::new(chain.metadata.into_iter().collect()))));
         }
-        for ChainLink { call, actor, method, .. } in links {
+        for ChainLink { call, actor, method, .. } in chain.calls {
             let header = Header { parent: scope, ..Header::default() };
             let actor = ActorName::Elsewhere(actor.into());
             scope = Some(Self::enter(call, actor, method.into(), header, peer.clone(), MethodEnding::Default));
@@ -355,12 +360,19 @@ impl CallScope {
     /// Returns the chain in the form that is sent to other nodes, root first.
     #[must_use]
     pub fn to_links(&self) -> Vec<ChainLink> {
-        let mut links: Vec<_> =
-            self.chain().map(|scope| forms::link(scope.0.call, scope.actor(), scope.method().into())).collect();
-        links.reverse();
-        let metadata = self.metadata().into_iter().flat_map(Metadata::iter);
-        links.extend(metadata.map(|(key, value)| forms::metadata_link(key, value)));
+        let Chain { calls: mut links, metadata } = self.to_chain();
+        links.extend(metadata.into_iter().map(|(key, value)| forms::metadata_link(key, value)));
         links
+    }
+
+    /// Returns the calls, root first, and the metadata.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn to_chain(&self) -> Chain<'_> {
+        let mut calls: Vec<_> =
+            self.chain().map(|scope| forms::link(scope.0.call, scope.actor(), scope.method().into())).collect();
+        calls.reverse();
+        Chain { calls, metadata: self.metadata().map(|metadata| metadata.iter().collect()).unwrap_or_default() }
     }
 
     /// Returns the call's unique number.

@@ -348,10 +348,11 @@ impl<S: ActorSystem> ActorCell<S> {
     #[inline]
     pub(super) fn prepare_thread(
         &self,
-        method: Option<&MethodInfo>,
+        method: Option<&'static MethodInfo>,
         estimate: Estimate,
     ) -> Option<impl Sized + use<S>> {
-        if estimate.may_be_long() && self.dispatcher().is_none() {
+        let running = if estimate.may_be_long() { self.note_on_worker(method) } else { None };
+        if running.is_some() {
             // A method that is unknown (0 ns) or very long also needs another thread to serve sockets and timers.
             if method.is_none() {
                 release_stranded(&self.system);
@@ -359,7 +360,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 free_thread(&self.system);
             }
         }
-        if estimate.mode == RunMode::Schedule { Some(begin_long_method()) } else { None }
+        if estimate.mode == RunMode::Schedule { Some((begin_long_method(), running)) } else { None }
     }
 
     /// Runs or begins a message without options. Its arguments are in the actor's own queue of messages.
@@ -494,7 +495,7 @@ impl<S: ActorSystem> ActorCell<S> {
         fits: &dyn Fn(&Envelope<S>) -> bool,
     ) -> Option<Envelope<S>> {
         let mut is_ready = |job: &Envelope<S>| !self.mailbox.is_stopping() && fits(job) && self.is_ready(state, job);
-        self.mailbox.take_aside(|job| is_ready(job)).or_else(|| self.owner()?.take_ready(&mut is_ready))
+        self.mailbox.take_aside(&mut is_ready).or_else(|| self.owner()?.take_ready(&mut is_ready))
     }
 
     /// Returns the job if it can run. Otherwise sets it aside until the condition of its method holds.
@@ -503,7 +504,7 @@ impl<S: ActorSystem> ActorCell<S> {
         if self.is_ready(state, &job) {
             return Some(job);
         }
-        job.waits_for_condition();
+        job.has_waited_for_condition();
         self.set_aside(job);
         None
     }
@@ -516,11 +517,7 @@ impl<S: ActorSystem> ActorCell<S> {
             let mut is_over = false;
             let job = self.mailbox.take_aside(|job| {
                 is_over = job.is_over(now);
-                let is_taken = is_over || is_ready(job);
-                if !is_taken {
-                    job.waits_for_condition();
-                }
-                is_taken
+                is_over || is_ready(job)
             })?;
             if !is_over {
                 return Some(job);

@@ -264,10 +264,10 @@ impl<S: ActorSystem> ActorCell<S> {
         self.rare.as_ref().is_some_and(|rare| rare.options.is_local_only)
     }
 
-    /// Returns `true` if the program has promised that the methods of this pool or cloned server do not block.
+    /// Returns `true` if the methods of this worker or cloned server are polled on threads for blocking work.
     #[inline]
-    pub(crate) fn never_blocks(&self) -> bool {
-        self.rare.as_ref().is_some_and(|rare| rare.options.never_blocks)
+    pub(crate) fn is_blocking(&self) -> bool {
+        self.rare.as_ref().is_some_and(|rare| rare.options.is_blocking == Some(true))
     }
 
     /// Returns the actor's own timeout for local calls.
@@ -317,7 +317,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if the cell is a worker of a pool.
     #[inline]
     pub(super) fn is_worker(&self) -> bool {
-        self.owner().is_some_and(|owner| owner.server_address().is_some())
+        self.owner().is_some_and(|owner| owner.is_of_worker())
     }
 
     /// Returns the owner if it has to see each job.

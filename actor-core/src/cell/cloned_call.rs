@@ -1,15 +1,17 @@
 //! A call of a cloned server: one task, which owns the clone and the running job.
 //!
+//! A short method that another node has called begins on the reader of the connection, and gets its task only if it waits.
+//!
 //! The job begins and waits like that of any actor, with the server's cell. Only its state is not the one of that cell.
 
 use std::{
     future::poll_fn,
     mem,
-    sync::Arc,
-    task::{Context, Poll},
+    sync::{Arc, Mutex},
+    task::{Context, Poll, Wake, Waker},
 };
 
-use actor_wire::drop_safely;
+use actor_wire::{drop_safely, lock};
 
 use super::{
     ActorCell, AnyActor, AnyWork, CellState, Job, JobEnd, JobHead, PendingMethod,
@@ -23,16 +25,20 @@ use super::{
     task::Rest,
 };
 use crate::{
-    ActorSystem, BoxFuture,
+    ActorSystem, BoxFuture, Header, SystemError,
     call::{
+        any_call::{AnyCall, MethodFacts},
+        direct::{Attempt, Begun, Recipient},
+        enqueue::panicked,
         frame::{MethodKind, as_method},
         parts::Purpose,
     },
     scheduler::{
+        blocking::outside_runtime,
         budget::return_without_budget,
         estimate::{Estimate, RunMode},
         inline::begin_to_run,
-        next_task::{HeldWakes, begin_long_method, run_long},
+        next_task::{HeldWakes, begin_long_method, has_other_workers, wake_later},
     },
 };
 
@@ -65,10 +71,72 @@ impl<S: ActorSystem> ClonedCall<S> {
             parent: job.head.call.as_ref().and_then(|call| call.header.parent.clone()),
             is_input: kind.purpose == Purpose::Input,
         };
-        let line = server.line_at(Arc::as_ptr(&server).addr(), job.head.method);
         let turn = clones.add(number, kind, run);
-        let call = Self { stage: Stage::Queued(job, clone), server: server.clone(), turn };
-        server.spawn_task(line, call.run());
+        Self { stage: Stage::Queued(job, clone), server, turn }.spawn();
+    }
+
+    /// Begins the call of another node on this task, if its method has proved short and the server is free for it.
+    #[inline(never)]
+    pub(super) fn try_begin(
+        server: &ActorCell<S>,
+        facts: &MethodFacts,
+        call: &mut dyn AnyCall<S>,
+        header: &mut Header,
+        caller: &mut dyn Recipient<S>,
+    ) -> Option<Result<(), SystemError>> {
+        let method = facts.info();
+        let is_plain = !server.is_blocking() && !server.mailbox.is_overloaded() && !header.timeout.is_zero();
+        if !is_plain || facts.delegates || !server.may_run_inline() {
+            return None;
+        }
+        let (_, _, protocol) = call.parts();
+        let entry = server.entry_in(protocol.unwrap_or(server.actor_type.own_methods), method)?;
+        let mode = server.estimate(method).mode;
+        // A method that interleaves needs a share of its state, which only a job has.
+        if mode == RunMode::Schedule || entry.lend.is_some() {
+            return None;
+        }
+        let run = LongRun { method: Some(method), since: None, parent: header.parent.clone(), is_input: false };
+        let (mut clone, turn) = match server.owner()?.try_clone(server, run)? {
+            Ok(cloned) => cloned,
+            Err(text) => return Some(Err(panicked(method.name(), text))),
+        };
+        let kind = if entry.begin.is_some() { MethodKind::Async } else { MethodKind::Sync };
+        let mut job = RunningJob::new(Some(method), kind);
+        job.frame.is_on_clone = true;
+        job.begin_call(server, method, header, mode);
+        let mut ran = Ok(());
+        if let Some(begin) = entry.begin {
+            let (args, result, _) = call.parts();
+            let mut attempt = Attempt { begin, args, result, recipient: caller, header, begun: Begun::Returned };
+            clone = match server.begin_async(clone, &mut job, &mut attempt, Runner::Caller) {
+                Ok((clone, _)) | Err(Rest::Jobs(clone)) => clone,
+                Err(Rest::Method(rest) | Rest::Waiting(rest)) => {
+                    Self { stage: Stage::Waiting(rest), server: server.arc(), turn }.spawn_after_batch();
+                    return Some(Ok(()));
+                }
+            };
+        } else {
+            ran = server.run_sync(&mut clone, Some(method), Some(&mut job), |actor| call.run(actor, caller));
+        }
+        as_method(|| drop(CellState::end(Some(clone))));
+        // The front can then do its work on this task.
+        let _held = HeldWakes::for_call(server.system.settings());
+        drop(turn);
+        Some(ran.map_err(|error| *error))
+    }
+
+    fn spawn(self) {
+        self.server.clone().spawn_task(self.server.thread_of_methods(), self.run());
+    }
+
+    /// Starts the task when the reader has begun the calls that came with this one. Another worker would otherwise wake up for
+    /// each of them, and find it still waiting.
+    fn spawn_after_batch(self) {
+        if self.turn.is_alone() || !has_other_workers(self.server.system.settings()) {
+            return self.spawn();
+        }
+        wake_later([Waker::from(Arc::new(UnspawnedCall(Mutex::new(Some(self)))))]);
     }
 
     /// Returns the future of the task.
@@ -81,7 +149,7 @@ impl<S: ActorSystem> ClonedCall<S> {
             // The reply and the front are woken when the call is gone, and can then do their work on this task.
             let _held = HeldWakes::for_call(settings);
             if !this.turn.is_cut() {
-                let _long = if this.server.never_blocks() { None } else { Some(run_long(&this.server.system)) };
+                let _long = if this.server.is_blocking() { Some(begin_long_method()) } else { None };
                 as_method(|| this.advance(cx));
             }
             if matches!(this.stage, Stage::Waiting(_)) && !this.turn.is_cut() {
@@ -123,16 +191,17 @@ impl<S: ActorSystem> ClonedCall<S> {
         let server = &self.server;
         let method = queued.head.method;
         let estimate = method.map_or(Estimate::UNKNOWN, |method| server.estimate(method));
-        let never_blocks = server.never_blocks();
-        let _method = if never_blocks { None } else { server.prepare_thread(method, estimate) };
         // A long method may wait in `block_in_place` for an actor that it has woken, so that wake must not be held back.
-        let _long = if never_blocks && estimate.mode == RunMode::Schedule { Some(begin_long_method()) } else { None };
+        let _long = if estimate.mode == RunMode::Schedule { Some(begin_long_method()) } else { None };
         if queued.head.kind == MethodKind::Shared {
             queued = Sharing::around(server, queued);
         }
         let mut job = RunningJob::new(method, queued.head.kind);
         job.frame.is_on_clone = true;
-        server.run_alone(clone, queued, &mut job, estimate, Runner::Task(cx.waker()))
+        let _running = server.note_on_worker(method);
+        let is_sync = queued.head.kind == MethodKind::Sync;
+        let run = || server.run_alone(clone, queued, &mut job, estimate, Runner::Task(cx.waker()));
+        if is_sync { outside_runtime(run) } else { run() }
     }
 }
 
@@ -147,6 +216,16 @@ impl<S: ActorSystem> Drop for ClonedCall<S> {
             Stage::Waiting(method) => drop_safely(method),
             Stage::Ended => {}
         }
+    }
+}
+
+/// A call that gets its task when this is woken.
+struct UnspawnedCall<S: ActorSystem>(Mutex<Option<ClonedCall<S>>>);
+
+impl<S: ActorSystem> Wake for UnspawnedCall<S> {
+    fn wake(self: Arc<Self>) {
+        let Some(call) = lock(&self.0).take() else { return };
+        call.server.clone().run_task(Box::pin(call.run()));
     }
 }
 

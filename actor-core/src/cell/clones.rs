@@ -24,7 +24,7 @@ use crate::{
 
 /// Maximum number of calls that run at the same time, unless the server sets its concurrency. Further ones wait in the mailbox.
 const RUNNING_MAX: usize = 65_536;
-/// Maximum number of these that have not reached an await yet. Each may block a thread, and a node adds no more than these.
+/// Maximum number of these that have not reached an await yet. Each may take a thread for blocking work, of which tokio has 512.
 const BEGINNING_MAX: usize = 128;
 
 /// The calls that run on clones. The front and the tasks of the calls share this.
@@ -219,7 +219,7 @@ impl Clones {
         state.inputs == state.running.len()
     }
 
-    pub(super) fn add(self: &Arc<Self>, number: u64, mut kind: CallKind, run: LongRun) -> CloneTurn {
+    pub(crate) fn add(self: &Arc<Self>, number: u64, mut kind: CallKind, run: LongRun) -> CloneTurn {
         let mut state = lock(&self.state);
         state
             .running
@@ -238,7 +238,7 @@ impl Clones {
         if kind.has_condition {
             state.is_condition_in_use = true;
         }
-        CloneTurn { clones: self.clone(), number, kind, has_begun: false }
+        CloneTurn { clones: self.clone(), number, kind, has_begun: false, is_alone: state.running.len() == 1 }
     }
 }
 
@@ -254,15 +254,21 @@ impl ClonesState {
 }
 
 /// The place of a call among those that run, until this is dropped.
-pub(super) struct CloneTurn {
+pub(crate) struct CloneTurn {
     clones: Arc<Clones>,
     number: u64,
     kind: CallKind,
     /// `true` once the method has reached an await.
     has_begun: bool,
+    is_alone: bool,
 }
 
 impl CloneTurn {
+    /// Returns `true` if no other call was running when this one began.
+    pub(super) fn is_alone(&self) -> bool {
+        self.is_alone
+    }
+
     pub(super) fn is_cut(&self) -> bool {
         self.clones.are_cut.load(Relaxed)
     }

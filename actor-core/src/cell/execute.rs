@@ -7,6 +7,7 @@ use actor_wire::decode_with;
 use super::{
     ActorCell, AnyActor, Job, Ticket,
     access::{Access, Held, TypedActor},
+    cloned_call::ClonedCall,
     spare,
 };
 use crate::{
@@ -187,7 +188,16 @@ fn serve<S: ActorSystem>(
     let panics = PanicPolicy::of(&cell.system);
     let mut caller = RemoteCaller { cell, method: info, handler: Some(handler), permit, cancel: None, panics };
     // Try the cheapest way first: run a `fn` here, or else begin an `async fn` here, or else queue the call.
-    if !method.can_wait && may_run_now {
+    if may_run_now && cell.clones().is_some() {
+        match ClonedCall::try_begin(cell, method, call, &mut header, &mut caller) {
+            Some(Ok(())) => return caller.cancel,
+            Some(Err(error)) => {
+                caller.handler?.on_failure(panics.apply(error));
+                return None;
+            }
+            None => {}
+        }
+    } else if !method.can_wait && may_run_now {
         match cell.try_run(info, header.is_bare(), &mut || Ok(header.take()), &mut |actor| call.run(actor, &mut caller))
         {
             Tried::Ran => return None,

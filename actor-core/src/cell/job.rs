@@ -87,15 +87,6 @@ impl<S: ActorSystem> Envelope<S> {
         self.call().is_some_and(|call| call.may_be_shed)
     }
 
-    /// Notes that the job waits for its condition. Its wait then says nothing about the actor's load.
-    pub(super) fn waits_for_condition(&mut self) {
-        if let Self::Job(job) = self
-            && let Some(call) = &mut job.head.call
-        {
-            call.may_be_shed = false;
-        }
-    }
-
     /// Returns `false` if the job may begin although the actor runs as many calls as its concurrency allows.
     pub(crate) fn needs_place(&self) -> bool {
         if let Self::Job(job) = self { job.needs_place() } else { true }
@@ -218,6 +209,20 @@ impl<S: ActorSystem> From<Box<Job<S>>> for Envelope<S> {
 }
 
 impl<S: ActorSystem> MailboxItem for Envelope<S> {
+    fn has_same_condition(&self, other: &Self) -> bool {
+        // A call that needs no place may begin ahead of the others.
+        let key = |job: &Self| (job.method().map(MethodInfo::hash), job.needs_place());
+        key(self) == key(other)
+    }
+
+    fn has_waited_for_condition(&mut self) {
+        if let Self::Job(job) = self
+            && let Some(call) = &mut job.head.call
+        {
+            call.may_be_shed = false;
+        }
+    }
+
     #[inline]
     fn is_shared(&self) -> bool {
         self.kind() == MethodKind::Shared

@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 
+mod aside;
 mod backlog;
 mod batch;
 mod look;
@@ -477,12 +478,12 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let aside = &mut inner.backlog().aside;
         let mut over = None;
         if aside.len() >= self.room() && job.may_be_evicted() {
-            match aside.iter().position(is_over) {
-                Some(place) => over = aside.remove(place),
-                None => return Some(job),
+            over = aside.remove_one(is_over);
+            if over.is_none() {
+                return Some(job);
             }
         }
-        aside.push_back(job);
+        aside.push(job);
         over
     }
 
@@ -491,14 +492,18 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     }
 
     /// Takes the first job that was set aside and `is_ready` now. Only one thread at a time may call this.
-    pub(crate) fn take_aside(&self, is_ready: impl FnMut(&mut J) -> bool) -> Option<J> {
+    pub(crate) fn take_aside(&self, is_ready: impl FnMut(&J) -> bool) -> Option<J> {
         // Conditions are user code, so they run without the lock.
         let mut aside = std::mem::take(&mut self.lock().backlog.as_mut()?.aside);
-        let job = aside.iter_mut().position(is_ready).and_then(|place| aside.remove(place));
+        let job = aside.take(is_ready);
         if !aside.is_empty() {
             let mut inner = self.lock();
             // Jobs that were set aside meanwhile go behind the older ones.
-            aside.append(&mut inner.backlog().aside);
+            if !inner.backlog().aside.is_empty() {
+                for later in std::mem::take(&mut inner.backlog().aside).into_jobs() {
+                    aside.push(later);
+                }
+            }
             inner.backlog().aside = aside;
         }
         job
@@ -568,7 +573,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             sender.wake();
         }
         let nested = sharing.map(|sharing| sharing.nested).unwrap_or_default();
-        aside.into_iter().chain(nested.into_iter().chain(queue).map(|waiting| waiting.job)).collect()
+        aside.into_jobs().chain(nested.into_iter().chain(queue).map(|waiting| waiting.job)).collect()
     }
 
     /// Takes the state of an idle actor when the mailbox itself is dropped: no other thread can have it then.

@@ -93,6 +93,7 @@ impl<S: ActorSystem> PendingJob<S> {
         let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
         let may_be_cut =
             watch.expiry.has_timer() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
+        let _running = cell.note_on_worker(job.frame.method);
         let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| interruption(cell, job, watch, cx);
         job.poll(&cell.system, Some(&**cell), future, may_be_cut, cut, cx)
     }

@@ -12,17 +12,23 @@ use super::{
     task::{ActorTask, Rest},
 };
 #[cfg(not(target_family = "wasm"))]
-use crate::scheduler::spare_thread::keep_spare;
+use crate::scheduler::blocking::on_blocking_threads;
 use crate::{
-    ActorSystem, BoxFuture, CallSide, Dispatcher, MethodInfo,
+    ActorSystem, BoxFuture, CallSide, Dispatcher, MethodInfo, RunningMethod,
     scheduler::{
         estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
         next_task::{SpawnedTask, has_other_workers, note_task},
         pool::Ready,
         round::{is_here, submit, submit_elsewhere},
-        turns::LineId,
     },
 };
+
+/// The kind of thread that polls a task, unless its actor has a dispatcher.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum TaskThread {
+    Worker,
+    Blocking,
+}
 
 impl<S: ActorSystem> ActorCell<S> {
     /// Schedules the actor: when its turn comes, it runs `job` and what is in its mailbox.
@@ -95,45 +101,47 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Runs a task of the actor, on its dispatcher if it has one. Without a runtime the task is dropped.
     pub(crate) fn run_task(&self, task: BoxFuture<'static, ()>) {
-        self.run_task_in(self.line(None), task);
+        self.run_task_on(self.thread_of_methods(), task);
     }
 
     /// Runs a task that begins with a method, so that a thread which blocks next does not hold it up.
-    pub(super) fn spawn_task(self: Arc<Self>, line: Option<LineId>, task: impl Future<Output = ()> + Send + 'static) {
+    pub(super) fn spawn_task(self: Arc<Self>, thread: TaskThread, task: impl Future<Output = ()> + Send + 'static) {
         // A tokio worker keeps a newly spawned task for itself. That cannot happen outside a task.
         let may_be_stranded = has_other_workers(self.system.settings()) && try_id().is_some();
         if self.dispatcher().is_some() || !may_be_stranded {
-            return self.run_task_in(line, Box::pin(task));
+            return self.run_task_on(thread, Box::pin(task));
         }
-        let unstarted = Arc::new(UnstartedTask { work: Mutex::new(Some((self.clone(), task))), line });
+        let unstarted = Arc::new(UnstartedTask { work: Mutex::new(Some((self.clone(), task))), thread });
         note_task(Arc::downgrade(&unstarted) as _);
         let starting = async move {
             let Some((_, task)) = lock(&unstarted.work).take() else { return };
             drop(unstarted);
             task.await;
         };
-        self.run_task_in(line, Box::pin(starting));
+        self.run_task_on(thread, Box::pin(starting));
     }
 
-    /// Returns where a task of this cell waits for a thread, if the cell is a worker that may block.
-    pub(super) fn line(&self, method: Option<&MethodInfo>) -> Option<LineId> {
-        self.line_at(self.owner()?.server_address()?, method)
+    /// Returns the kind of thread for the cell's methods and hooks.
+    #[inline]
+    pub(super) fn thread_of_methods(&self) -> TaskThread {
+        if self.is_blocking() { TaskThread::Blocking } else { TaskThread::Worker }
     }
 
-    /// Returns where a task of the server at this address waits for a thread, unless that server never blocks.
-    pub(super) fn line_at(&self, server: usize, method: Option<&MethodInfo>) -> Option<LineId> {
-        if self.never_blocks() { None } else { Some(LineId { server, method: method.map(MethodInfo::hash) }) }
+    /// Shows the watchdog that this thread polls `method`, unless the cell has threads that it may block.
+    #[inline]
+    pub(crate) fn note_on_worker(&self, method: Option<&'static MethodInfo>) -> Option<RunningMethod> {
+        if self.dispatcher().is_none() && !self.is_blocking() { Some(RunningMethod::begin(method)) } else { None }
     }
 
-    #[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a page adds no threads"))]
-    fn run_task_in(&self, line: Option<LineId>, task: BoxFuture<'static, ()>) {
+    #[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a page has one thread"))]
+    fn run_task_on(&self, thread: TaskThread, task: BoxFuture<'static, ()>) {
         let _runtime = self.enter_runtime();
         if let Some(dispatcher) = self.dispatcher() {
             return dispatcher.execute(&self.system, task);
         }
         #[cfg(not(target_family = "wasm"))]
-        if let Some(line) = line {
-            return drop(self.system.execute(keep_spare(self.system.unguarded(), task, line)));
+        if thread == TaskThread::Blocking {
+            return drop(self.system.execute(Box::pin(on_blocking_threads(task))));
         }
         drop(self.system.execute(task));
     }
@@ -165,12 +173,13 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Returns the estimates that `method` is in. Callers see only those of the mailbox, which leaves out the methods that
-    /// they may not simply run: those on a dispatcher, and those that the owner guards.
+    /// they may not simply run: those on a dispatcher or on threads for blocking work, and those that the owner guards.
     #[inline]
     pub(super) fn estimates(&self, method: &MethodInfo) -> &Estimates {
         match &self.rare {
             Some(rare)
                 if rare.options.dispatcher.is_some()
+                    || self.is_blocking()
                     || self.owner_of_jobs().is_some_and(|owner| owner.guards(method)) =>
             {
                 &rare.estimates
@@ -209,12 +218,12 @@ impl<S: ActorSystem> ActorCell<S> {
 /// Holds the work until its task is first polled. If that task is stranded, the watchdog moves the work to another one.
 struct UnstartedTask<S: ActorSystem, F> {
     work: Mutex<Option<(Arc<ActorCell<S>>, F)>>,
-    line: Option<LineId>,
+    thread: TaskThread,
 }
 
 impl<S: ActorSystem, F: Future<Output = ()> + Send + 'static> SpawnedTask for UnstartedTask<S, F> {
     fn spawn_again(&self) {
         let Some((cell, task)) = lock(&self.work).take() else { return };
-        cell.run_task_in(self.line, Box::pin(task));
+        cell.run_task_on(self.thread, Box::pin(task));
     }
 }

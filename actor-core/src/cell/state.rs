@@ -11,10 +11,16 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::{ActorCell, Envelope, Job, Remains, access::Held, clones::Clones, mailbox::PackedMessages, nothing, spare};
+use super::{
+    ActorCell, Envelope, Job, Remains,
+    access::Held,
+    clones::{CloneTurn, Clones},
+    mailbox::{LongRun, PackedMessages},
+    nothing, spare,
+};
 use crate::{
     ActorSystem, BoxFuture, CallScope, Ending, ExitReason, MethodInfo, Presence, Terminated,
-    call::waits::Waits,
+    call::{frame::PanicText, waits::Waits},
     system::{AnyEntry, SharedContext, any_result::BegunMethod},
 };
 
@@ -146,8 +152,14 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         false
     }
 
-    /// If the cell is such a worker, returns an address that only the workers of its pool share.
-    fn server_address(&self) -> Option<usize> {
+    /// Returns `true` if the cell is such a worker.
+    fn is_of_worker(&self) -> bool {
+        false
+    }
+
+    /// Returns a clone of the server for a call that has not been in the mailbox, if that may begin at once. The error is the text
+    /// of a panic in `Clone`.
+    fn try_clone(&self, _: &ActorCell<S>, _: LongRun) -> Option<Result<(Box<CellState<S>>, CloneTurn), PanicText>> {
         None
     }
 

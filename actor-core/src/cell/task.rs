@@ -14,10 +14,13 @@ use std::{
 
 use actor_wire::{drop_safely, now};
 
-use super::{ActorCell, CellState, Envelope, PendingMethod, activity::Runner};
+use super::{ActorCell, CellState, Envelope, PendingMethod, activity::Runner, scheduling::TaskThread};
 use crate::{
     ActorSystem, Terminated,
-    call::frame::{as_method, notice_yield},
+    call::{
+        frame::{as_method, notice_yield},
+        parts::Purpose,
+    },
     scheduler::{
         abandon::abandon,
         inline::begin_to_run,
@@ -61,11 +64,12 @@ impl<S: ActorSystem> ActorTask<S> {
 
     /// Starts the task. Without a runtime it is dropped, which fails the calls and ends the actor.
     pub(super) fn spawn(self) {
-        let method = match &self.rest {
-            Some(Rest::Jobs(state)) => state.first.as_ref().and_then(Envelope::method),
-            _ => None,
-        };
-        self.cell.clone().spawn_task(self.cell.line(method), self.run());
+        // Besides its start hook, the task of a cloned server only hands out calls.
+        let is_hook = |job: &Envelope<S>| job.purpose() == Purpose::Hook;
+        let only_hands_out = self.cell.clones().is_some()
+            && !matches!(&self.rest, Some(Rest::Jobs(state)) if state.first.as_ref().is_some_and(is_hook));
+        let thread = if only_hands_out { TaskThread::Worker } else { self.cell.thread_of_methods() };
+        self.cell.clone().spawn_task(thread, self.run());
     }
 
     /// Returns the future of the task.
@@ -112,8 +116,8 @@ impl<S: ActorSystem> ActorTask<S> {
         }
         let settings = self.cell.system.settings();
         begin_to_run(settings.pool.as_deref());
-        // For a worker that may block, `spare_thread` holds them back.
-        if self.cell.is_worker() && !self.cell.never_blocks() { None } else { Some(HeldWakes::begin(settings)) }
+        // A worker that may block would hold them up.
+        if self.cell.is_blocking() && self.cell.is_worker() { None } else { Some(HeldWakes::begin(settings)) }
     }
 
     /// Schedules the work that is left after a turn in a round, which polls methods without a waker.

@@ -22,7 +22,7 @@ use crate::{
     Reply, RequirementOf, SpawnSystem, SystemError, SystemFailure, Target, calendar_time,
     call::{
         self, CallOptions, CallStage,
-        any_call::{AnyCall, MethodFacts, TypedCall},
+        any_call::{AnyCall, MethodFacts, SentArguments, TypedCall},
         enqueue::EnqueueMode,
         follow_up::{mark_follow_up, note_reply},
         frame::{note_effect, with_open_scope},
@@ -325,7 +325,11 @@ async fn repeat_until_returned<S: ActorSystem>(
             attempt.with_rare(|rare| rare.once = Some(pending.id()));
             callee.add_options(&mut attempt);
             let timeout = header.times_to_reply().timeout;
-            let mut reply = limit_call(system, timeout, call.send(system, id, encoder, attempt, Waker::noop()));
+            let mut reply = limit_call(
+                system,
+                timeout,
+                call.send(system, id, encoder, attempt, Waker::noop(), SentArguments::Keep),
+            );
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
         let Err(error) = ended else {

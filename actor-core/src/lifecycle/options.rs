@@ -29,7 +29,8 @@ pub struct SpawnOptions<A: ?Sized + Callable> {
     pub(crate) is_local_only: bool,
     call_timeout: Option<Duration>,
     resumes_after_panic: bool,
-    never_blocks: bool,
+    /// `None` for the default of a pool or a cloned server.
+    is_blocking: Option<bool>,
 }
 
 impl<A: ?Sized + Callable> SpawnOptions<A> {
@@ -45,7 +46,7 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
             is_local_only: false,
             call_timeout: None,
             resumes_after_panic: false,
-            never_blocks: false,
+            is_blocking: None,
         }
     }
 
@@ -101,20 +102,33 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
         self
     }
 
-    /// Promises that the methods of a cloned server or a pool do not block their threads, which makes their calls faster.
+    /// Lets the methods of a cloned server block their threads, or compute for long. This is the default of a pool.
     ///
-    /// The calls are then plain tokio tasks, as in tonic and tarpc, and the node adds no threads for them. Use it for the usual
-    /// service, whose methods await a database or other services.
+    /// A call has one of tokio's threads for blocking work while it runs, and none while it awaits. That keeps the workers free
+    /// for connections and other calls, but makes short calls slower. If all those threads are taken, calls wait for one.
     ///
-    /// **A method that blocks, or computes for long, holds up its worker thread.** While that happens on all workers, the
-    /// node answers no calls and no pings. Move such work to `tokio::task::spawn_blocking`.
+    /// The hooks get such a thread, too. Closures of timers, delegated replies and returned streams do not. A method without an await may
+    /// call `block_on`, as some drivers do. Like any blocking work, a running call outlasts the timers at the end of its runtime.
     ///
-    /// The option has no effect on other actors, which get no added threads anyway.
+    /// On a runtime with one thread, the option has no effect. Spawning any other actor with it panics: give that a
+    /// [`dispatcher`](Self::dispatcher).
+    ///
+    #[doc = include_str!("../examples/blocking.md")]
+    #[doc(alias("spawn_blocking", "SyncArbiter"))]
+    #[must_use]
+    pub fn blocking(mut self) -> Self {
+        self.is_blocking = Some(true);
+        self
+    }
+
+    /// Runs the calls of a pool as plain tokio tasks, which is faster. This is the default of a cloned server, and of other actors.
+    ///
+    /// Use it if the methods only await. A method that blocks holds up its worker thread, as everywhere in tokio.
     ///
     #[doc = include_str!("../examples/never_blocks.md")]
     #[must_use]
     pub fn never_blocks(mut self) -> Self {
-        self.never_blocks = true;
+        self.is_blocking = Some(false);
         self
     }
 
@@ -178,6 +192,19 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
     pub(super) fn assert_unsupervised(&self) {
         assert!(!self.is_supervised, "the option `supervised` is only for a `RestartableActor`");
     }
+
+    /// Returns the options of an actor that is neither a pool nor a cloned server.
+    #[track_caller]
+    pub(super) fn for_single_actor(self) -> CellOptions<A::System>
+    where
+        A: Sized + 'static,
+    {
+        assert!(
+            self.is_blocking != Some(true),
+            "the option `blocking` is only for a cloned server or a pool; give this actor a `dispatcher` with a thread"
+        );
+        self.into()
+    }
 }
 
 /// Returns the options of a supervised child. It runs on its supervisor's `dispatcher`, unless its options name one.
@@ -206,7 +233,8 @@ pub(crate) struct CellOptions<S: ActorSystem> {
     pub(crate) is_local_only: bool,
     pub(crate) call_timeout: Option<Duration>,
     pub(crate) resumes_after_panic: bool,
-    pub(crate) never_blocks: bool,
+    /// `Some(true)` if the cell's methods are polled on threads for blocking work.
+    pub(crate) is_blocking: Option<bool>,
     /// `true` for an actor from `Context::spawn`.
     pub(crate) is_child: bool,
 }
@@ -225,7 +253,7 @@ impl<S: ActorSystem> CellOptions<S> {
             is_local_only: false,
             call_timeout: None,
             resumes_after_panic: false,
-            never_blocks: false,
+            is_blocking: None,
         }
     }
 
@@ -242,7 +270,8 @@ impl<S: ActorSystem> CellOptions<S> {
 
     /// Returns the options of a worker whose pool has these. The overflow policy is for the pool's own queue.
     pub(super) fn of_worker(&self) -> Self {
-        Self { overflow: None, evicts: false, dispatcher: self.dispatcher.clone(), ..*self }
+        let is_blocking = self.is_blocking.or(Some(true));
+        Self { overflow: None, evicts: false, dispatcher: self.dispatcher.clone(), is_blocking, ..*self }
     }
 }
 
@@ -256,7 +285,7 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
             is_local_only,
             call_timeout,
             resumes_after_panic,
-            never_blocks,
+            is_blocking,
             ..
         } = options;
         let evicts = matches!(overflow, Overflow::DropOldest | Overflow::Decide(_) | Overflow::Transform(_));
@@ -277,7 +306,7 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
             is_local_only,
             call_timeout,
             resumes_after_panic,
-            never_blocks,
+            is_blocking,
             is_child: false,
         }
     }
@@ -304,7 +333,7 @@ impl<A: ?Sized + Callable> fmt::Debug for SpawnOptions<A> {
             .field("dispatcher", &self.dispatcher)
             .field("call_timeout", &self.call_timeout)
             .field("resumes_after_panic", &self.resumes_after_panic)
-            .field("never_blocks", &self.never_blocks)
+            .field("is_blocking", &self.is_blocking)
             .finish()
     }
 }

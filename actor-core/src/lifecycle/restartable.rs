@@ -103,7 +103,7 @@ where
     fn new(unstarted: UnstartedActor<A>, actor: A, options: SpawnOptions<A>, gate: Option<Arc<StartGate>>) -> Self {
         let restart_state = Arc::new(RestartState::new(options.is_supervised));
         let start = gate.clone().map(StartGate::job::<A>);
-        let cell = unstarted.spawn_cell(actor, options.into(), Some(restart_state.clone()), start);
+        let cell = unstarted.spawn_cell(actor, options.for_single_actor(), Some(restart_state.clone()), start);
         Self { cell, actor: PhantomData, restart_state, gate }
     }
 
@@ -207,8 +207,13 @@ where
     pub fn reserve(system: &A::System, options: SpawnOptions<A>) -> Self {
         let restart_state = Arc::new(RestartState::vacant(options.is_supervised));
         let core = CellCore::new(system.assign_id::<A>(), system.unguarded());
-        let cell =
-            ActorCell::spawn(core, TypedActor::<A>::TYPE, options.into(), Some(restart_state.clone()), &mut |_| None);
+        let cell = ActorCell::spawn(
+            core,
+            TypedActor::<A>::TYPE,
+            options.for_single_actor(),
+            Some(restart_state.clone()),
+            &mut |_| None,
+        );
         system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
         Self { cell, actor: PhantomData, restart_state, gate: None }
     }

@@ -53,7 +53,7 @@ pub fn try_spawn_with<A: DistributedActor, E>(
 ) -> Result<ActorRef<A>, E> {
     let unstarted = UnstartedActor::new(system);
     let actor = init(&unstarted.context)?;
-    Ok(unstarted.spawn(actor, options.into()))
+    Ok(unstarted.spawn(actor, options.for_single_actor()))
 }
 
 /// An actor that is not spawned yet, with its id and its context. If dropped before `spawn`, it gives the id back.
@@ -179,7 +179,7 @@ impl<A: ?Sized + Callable> Context<A> {
         options: SpawnOptions<B>,
     ) -> ActorRef<B> {
         options.assert_unsupervised();
-        self.spawn_child(child, options.into())
+        self.spawn_child(child, options.for_single_actor())
     }
 
     fn spawn_child<B: DistributedActor<System = A::System>>(

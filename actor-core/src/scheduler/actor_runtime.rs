@@ -4,7 +4,7 @@
 //! runtime that has spawned it, and enters that before it starts a task.
 //!
 //! All systems with the defaults share one `Settings`, so the core cannot keep their state there. A node has its
-//! runtimes in `Runtimes`, and its spare thread and its rounds in the `ReadyPool` of its settings. For other systems,
+//! runtimes in `Runtimes`, and its rounds in the `ReadyPool` of its settings. For other systems,
 //! these are in an `ActorRuntime`, of which each tokio runtime has one. Their methods never run on a caller that is on
 //! another runtime.
 //!
@@ -25,12 +25,9 @@ use actor_wire::{
     runtime::{EnterGuard, Handle, IN_PAGE, workers_of},
 };
 
-use super::{pool::ReadyPool, round::run_work_of};
 #[cfg(not(target_family = "wasm"))]
-use super::{
-    spare_thread::SpareThread,
-    watchdog::{self, Finding, Watched},
-};
+use super::watchdog::{self, Finding, Watched};
+use super::{pool::ReadyPool, round::run_work_of};
 use crate::{ActorSystem, BoxFuture};
 
 /// The runtimes that have not ended.
@@ -45,8 +42,6 @@ thread_local! {
 pub(crate) struct ActorRuntime {
     handle: Handle,
     has_ended: AtomicBool,
-    #[cfg(not(target_family = "wasm"))]
-    pub(super) spare_thread: Option<Arc<SpareThread>>,
     /// The rounds that were spawned, and have not ended.
     rounds: Mutex<Vec<Arc<WatchedRound>>>,
 }
@@ -89,13 +84,7 @@ impl ActorRuntime {
         if let Some(known) = runtimes.iter().find(|known| known.is(&handle)) {
             return known.clone();
         }
-        let runtime = Arc::new(Self {
-            #[cfg(not(target_family = "wasm"))]
-            spare_thread: SpareThread::of(&handle),
-            handle,
-            has_ended: AtomicBool::new(false),
-            rounds: Mutex::default(),
-        });
+        let runtime = Arc::new(Self { handle, has_ended: AtomicBool::new(false), rounds: Mutex::default() });
         runtimes.push(runtime.clone());
         drop(runtimes);
         // A single thread has no other one that could stand in for it.

@@ -27,10 +27,8 @@
 //! - `next_task` keeps tasks from being stranded in tokio's LIFO slot, from which no other thread can steal. It holds wakes back
 //!   (1.7 in `grid/ask/8/1/short`), for longer after a brief wait (1.3 in `grid/ask/64/1/backend`), but not after a long one
 //!   (1.5 in `grid/ask/8/1/socket`).
-//! - `spare_thread` keeps one worker free for connections and timers, and adds threads for the work of pools. Quick work waits for a
-//!   worker instead (1.2 in `remote-grid/cloned/ask/1/64/get`), and replies wait for each other
-//!   (1.4 in `remote-grid-one-worker/cloned/ask/1/64/profiles:50`). Added threads stay for more work
-//!   (1.3 in `remote-grid-one-worker/cloned/ask/1/1/get`).
+//! - `blocking` polls the methods of pools, and of cloned servers with that option, on tokio's threads for blocking work.
+//! - `running_method` lets the watchdog name a method that blocks a worker.
 //!
 //! # Time
 //! - `tick` is one timer for all calls that wait briefly, in place of a timer for each (1.2 in `grid/ask/64/8/backend`).
@@ -56,7 +54,8 @@
 //! - `cell/task.rs` moves a method that has yielded into a round (1.7 in `savina-requests`).
 //! - `cell/mailbox/batch.rs` takes several messages under one lock (1.1 in `grid/tell/8/1/none`).
 //! - `cell/spare.rs` reuses the memory of actors (2.7 in `savina-creation`) and of futures (1.3 in `savina-ring_async`).
-//! - `call/awake.rs` keeps a thread in `block_on` awake for its reply (1.5 in `grid/main/1/1/short`).
+//! - `cell/cloned_call.rs` begins a short method of a cloned server on the reader of its connection (1.9 in
+//!   `remote-grid/cloned/ask/1/64/get`), and spawns the calls of one read together (1.3 in `remote-grid/cloned/ask/1/64/query`).
 //! - `codec/named/` of `actor-wire` has second paths for structures (1.3), scalars (1.2) and short strings (1.07), all in
 //!   `remote-grid-one-worker/actor/ask/1/64/profiles:50`.
 
@@ -64,6 +63,7 @@ pub(crate) mod abandon;
 pub(crate) mod actor_runtime;
 #[cfg(not(target_family = "wasm"))]
 pub(crate) mod alarm;
+pub(crate) mod blocking;
 pub(crate) mod budget;
 pub(crate) mod coarse_clock;
 pub(crate) mod cohort;
@@ -75,9 +75,8 @@ pub(crate) mod inline;
 pub(crate) mod next_task;
 pub(crate) mod pool;
 pub(crate) mod round;
+pub(crate) mod running_method;
 pub(crate) mod shelf;
-#[cfg(not(target_family = "wasm"))]
-pub(crate) mod spare_thread;
 pub(crate) mod tick;
 pub(crate) mod turns;
 #[cfg(not(target_family = "wasm"))]

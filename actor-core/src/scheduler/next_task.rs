@@ -80,13 +80,7 @@ impl HeldWakes {
         Self { outer: HOLDS_WAKES.replace(holds) }
     }
 
-    /// Holds wakes back on any runtime with workers, even with only one.
-    #[cfg(not(target_family = "wasm"))]
-    pub(super) fn always() -> Self {
-        Self { outer: HOLDS_WAKES.replace(true) }
-    }
-
-    /// Holds back the wakes of one call of a cloned server, unless `spare_thread` does so already.
+    /// Holds back the wakes of one call of a cloned server, unless this thread does so already.
     #[inline]
     pub(crate) fn for_call(settings: &Settings) -> Option<Self> {
         // Only the tick of a pool would wake a caller that a single thread holds up.
@@ -94,23 +88,6 @@ impl HeldWakes {
             return None;
         }
         Some(Self { outer: false })
-    }
-
-    /// Leaves the wakes to the owner of `list`.
-    #[cfg(not(target_family = "wasm"))]
-    pub(super) fn move_to(&self, list: &mut Vec<Waker>) {
-        if HAS_HELD.replace(false) {
-            THREAD.with(|thread| list.append(&mut lock(&thread.stranded.held)));
-        }
-    }
-
-    /// Adds the wakes in `list` to those of this thread.
-    #[cfg(not(target_family = "wasm"))]
-    pub(super) fn take_from(&self, list: &mut Vec<Waker>) {
-        if !list.is_empty() {
-            HAS_HELD.set(true);
-            THREAD.with(|thread| lock(&thread.stranded.held).append(list));
-        }
     }
 
     /// Wakes the callers of an actor that goes on. After brief waits, they are woken when all that is ready on this thread has run.
@@ -305,13 +282,6 @@ pub(super) fn rescue_stranded() {
 pub(crate) fn begin_long_method() -> OnDrop<impl FnMut() + use<>> {
     let outer = MAY_BE_LONG.replace(true);
     OnDrop(move || MAY_BE_LONG.set(outer))
-}
-
-/// Prepares this thread for code of a pool or a cloned server, which may block, however short it has been. Keep the result while
-/// that code runs.
-pub(crate) fn run_long<S: ActorSystem>(system: &S) -> impl Sized + use<S> {
-    release_stranded(system);
-    (begin_long_method(), OnDrop(note_possible_wake))
 }
 
 /// Lets another thread run the task that was just woken, if this one runs a method that may take long.

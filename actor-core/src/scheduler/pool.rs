@@ -20,8 +20,6 @@ use actor_wire::{
 };
 use tokio::sync::{SetOnce, watch};
 
-#[cfg(not(target_family = "wasm"))]
-use super::spare_thread::SpareThread;
 use super::{delegations::Delegations, shelf::Shelf, tick::Ticker, turns::UNKNOWN_NANOS};
 use crate::catch_panic;
 
@@ -91,18 +89,11 @@ pub(crate) struct PoolRuntime {
     pub(crate) id: Option<Id>,
     /// `true` if it has more than one worker.
     pub(crate) has_workers: bool,
-    #[cfg(not(target_family = "wasm"))]
-    pub(super) spare_thread: Option<Arc<SpareThread>>,
 }
 
 impl PoolRuntime {
     pub(super) fn current() -> Self {
-        Self {
-            id: current_runtime(),
-            has_workers: workers() > 1,
-            #[cfg(not(target_family = "wasm"))]
-            spare_thread: SpareThread::of_this_task(),
-        }
+        Self { id: current_runtime(), has_workers: workers() > 1 }
     }
 }
 

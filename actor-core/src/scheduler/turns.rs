@@ -1,4 +1,4 @@
-//! How long actors run before others do, in rounds and on dispatchers, and which tasks share their turns.
+//! How long actors run before others do, in rounds and on dispatchers.
 
 use std::time::Duration;
 
@@ -21,12 +21,3 @@ pub(super) const STRETCHES_MAX: u32 = 8;
 /// How long the newest actors go first before the one that has waited longest, in estimated nanoseconds. Short methods
 /// take less than half of their estimate, which includes reading the clock.
 pub(super) const NEWEST_FIRST: u32 = 16_000;
-
-/// Names the line in which a task of a pool or a cloned server waits for an added thread.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct LineId {
-    /// An address that all tasks of one pool or cloned server share.
-    pub(crate) server: usize,
-    /// The hash of the method with which the task begins, if that is known.
-    pub(crate) method: Option<u64>,
-}

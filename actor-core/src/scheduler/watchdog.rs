@@ -26,6 +26,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use super::{
     coarse_clock::{expire_coarse_clock, park_until_clock_is_read},
     next_task::rescue_stranded,
+    running_method::report_blocking_methods,
 };
 use crate::{BoxFuture, catch_panic};
 
@@ -240,6 +241,9 @@ fn look_at_systems(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
             if let Some(time) = found.next_deadline {
                 rest = rest.min(time.saturating_sub(DEADLINE_LEAD));
             }
+        }
+        if !stalled.is_empty() {
+            report_blocking_methods();
         }
         for (system, runtime, has_spare) in stalled {
             if let Some(system) = system.upgrade() {

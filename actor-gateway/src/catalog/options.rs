@@ -259,8 +259,7 @@ impl Options {
     #[cfg(feature = "entities")]
     pub(crate) fn adopt(&mut self, passed: &LetIn) {
         let Some(scope) = passed.header.parent.clone() else { return };
-        let links = scope.to_links();
-        for (key, value) in links.iter().filter_map(actor_wire::forms::metadata_in) {
+        for (key, value) in scope.to_chain().metadata {
             if self.scope.metadata_value(key) != Some(value) {
                 self.metadata.retain(|(known, _)| known != key);
                 self.metadata.push((key.into(), value.into()));

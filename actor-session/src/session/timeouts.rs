@@ -11,6 +11,8 @@ use crate::{
 
 /// If the owner is later than this, it has not been running.
 const LATE: Duration = Duration::from_millis(50);
+/// For how long the peer is told that an owner which does not run is alive. Peers have to leave one that is stuck for good.
+const ABSENCE_MAX: Duration = Duration::from_secs(30);
 
 impl Session {
     /// Returns the time at which to call [`handle_timeout`](Self::handle_timeout). It is never later than the next
@@ -169,6 +171,20 @@ impl Session {
         for since in others.into_iter().flatten() {
             postpone(since);
         }
+    }
+
+    /// Pings the peer in place of an owner that is late, and judges nothing. Returns `true` if it has added a ping.
+    #[doc(hidden)]
+    pub fn ping_while_absent(&mut self, now: Instant) -> bool {
+        let Some(planned) = self.turn_planned else { return false };
+        let is_absent = (later(planned, LATE)..later(planned, ABSENCE_MAX)).contains(&now);
+        let is_due = is_absent
+            && self.failed.is_none()
+            && self.keepalive.as_mut().is_some_and(|keepalive| keepalive.take_unheard_ping(now, &self.limits));
+        if is_due {
+            self.ping();
+        }
+        is_due
     }
 
     /// Notes that the owner is busy with data of the peer. The peer is not silent, but is not being listened to.

@@ -104,6 +104,18 @@ fn a_silent_peer_is_given_up_after_the_time_in_which_this_node_has_run() {
     }
 }
 
+#[test]
+fn an_absent_owner_pings_for_thirty_seconds() {
+    let mut pair = Pair::new();
+    let session = &mut pair.server.session;
+    let planned = session.plan_turn(None).unwrap();
+    let looks = (0..2000).map(|look| Duration::from_millis(25 * look));
+    let pings: Vec<_> = looks.filter(|late| session.ping_while_absent(planned + *late)).collect();
+    let interval = session.limits().ping_interval;
+    assert!(pings[0] <= Duration::from_millis(100) && pings.windows(2).all(|two| two[1] - two[0] == interval));
+    assert!((Duration::from_secs(30) - interval..Duration::from_secs(30)).contains(pings.last().unwrap()));
+}
+
 proptest! {
     /// Each step is a kind, an actor and a length.
     #[test]

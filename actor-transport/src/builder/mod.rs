@@ -389,8 +389,8 @@ impl NodeBuilder {
     /// | The caller keeps its call without polling it, as in a branch of `select!`. | The method may pause for up to 20 ms. |
     /// | The caller is tokio's `unconstrained`. | The method has no budget either. If it loops without waiting, it holds up its caller beyond the deadline. |
     ///
-    /// On a runtime with several threads, `main` is no task, and its calls never take the shortcut. Instead, `main` stays
-    /// awake for up to 25 µs to wait for each reply. If `main` makes many calls in a loop, move that loop into `tokio::spawn`.
+    /// On a runtime with several threads, `main` is no task, and its calls never take the shortcut. If `main` makes
+    /// many calls in a loop, move that loop into `tokio::spawn`.
     #[must_use]
     pub fn run_on_callers(mut self, is_allowed: bool) -> Self {
         self.node.settings.run_on_callers = is_allowed;

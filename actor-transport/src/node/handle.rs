@@ -165,25 +165,12 @@ impl Node {
     /// - **`when`.** The call waits in the pool until its condition holds for a worker that is free. While calls wait, the free
     ///   workers check again after each method of any worker, which costs more in a large pool. Two workers may both find a
     ///   shared condition true, before either has run its method.
-    /// - **Threads.** Connections stay up while the workers compute or block, because the node [adds threads](#added-threads).
-    ///   If the methods only await, [`never_blocks`](SpawnOptions::never_blocks) is faster.
+    /// - **Threads.** The workers may compute or block, because they run on tokio's threads for
+    ///   [blocking](SpawnOptions::blocking) work. If the methods only await, [`never_blocks`](SpawnOptions::never_blocks) is faster.
     /// - **Ends.** `stop`, `kill`, a shutdown and the drop of the last reference act on all workers.
     ///
     /// A worker that awaits a call of its own pool needs another worker to be free. Otherwise the call fails at its deadline,
     /// and not with `Deadlock`. For a supervised pool, see `Child::pool`.
-    ///
-    /// # Added threads
-    /// The calls of pools and cloned servers leave one worker of the runtime free. A call that finds no other worker runs on one of
-    /// tokio's threads for blocking work, where calls share a `tokio::task::id()`. With a single worker, all calls run there, which
-    /// makes short ones slower. On a current-thread runtime, the node adds no threads, and the calls take turns.
-    ///
-    /// - Methods that only compute need at most 8 added threads, and share them evenly. So a quick method goes on beside up to three
-    ///   that compute for long. A method that runs for a second without an await counts as blocking. Outside Linux, that time is 1 ms.
-    /// - While methods block, the node adds up to 128 threads, within about 30 ms. It does not count other code that blocks, such as
-    ///   a plain actor. If a method blocks after an await, or was short so far, calls from other nodes may wait for the watchdog.
-    /// - Calls take the last worker if all 128 threads have blocked for 100 ms. If they block there, too, connections stall.
-    /// - Calls also take the last worker if a thread has not started after 100 ms. They run there in `block_in_place`, each of which may
-    ///   start a further thread. After 100,000 such polls without a new thread, a call that blocks keeps the worker.
     ///
     /// # Panics
     /// If `workers` is 0.
@@ -234,9 +221,8 @@ impl Node {
     ///   `ctx.spawn_task` outlives its call. A method may call its own server.
     /// - **Limits.** Up to 65,536 calls run at once, of which up to 128 have not reached their first await. Further ones wait in
     ///   the mailbox. To keep working under overload, the server needs [a lower limit](Self::spawn_cloned_with).
-    /// - **Threads.** Methods may compute or block, and the node adds threads as for a [pool](Self::spawn_pool). If more than 128
-    ///   block for long, after an await or in several servers, connections stall. Use a pool for those. If the methods only
-    ///   await, [`never_blocks`](SpawnOptions::never_blocks) is faster.
+    /// - **Threads.** The calls are plain tokio tasks, as in tonic. If methods block or compute for long, set
+    ///   [`blocking`](SpawnOptions::blocking). A short method that another node has called gets its task only when it awaits.
     /// - **`when`.** Conditions are checked on the original, and again after each call. Methods with a condition begin one after
     ///   the other: each has returned or reached an await before the next condition is checked.
     /// - **Ends.** `stop` lets the running calls finish, which may still call the server's methods without a condition. `kill`

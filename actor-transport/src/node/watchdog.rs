@@ -6,7 +6,7 @@ use actor_core::{
     __watchdog::{self as watchdog, Finding, Watched},
     RoundsLook, look_at_rounds, next_tick, run_ready_actors, tick_now,
 };
-use actor_wire::now;
+use actor_wire::{now, runtime::workers_of};
 use tokio::runtime::Handle;
 
 use super::{
@@ -73,7 +73,13 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
             link.with(|session| session.end_overdue_calls(passed));
         }
     }
-    // Without a spare worker no pings leave, so a peer may have closed its connection. `fall_behind` holds requests
+    // A runtime without workers also stalls if the program does not drive it.
+    if !has_spare && workers_of(runtime) > 0 {
+        for link in &links {
+            link.session.ping_for_writer(now());
+        }
+    }
+    // Without a spare worker, a peer may have closed its connection all the same. `fall_behind` holds requests
     // back until the runtime has run again. A simulation, which sets `wrap_task`, misses pings on purpose, and has to
     // repeat exactly.
     if let Some(one_ping_ago) = now().checked_sub(inner.limits.ping_interval)

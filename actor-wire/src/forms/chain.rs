@@ -8,7 +8,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{CodecError, Credential, OnceId, Postcard, RareFields};
+use crate::{Credential, OnceId, RareFields};
 
 /// The key of the metadata in which the user of a call travels.
 pub const USER: &str = "user";
@@ -25,6 +25,9 @@ const STREAM: &str = "stream message";
 /// The mark of a follow-up. It is a length of 0 in two bytes, which no encoder writes.
 const FOLLOW_UP: &[u8] = &[0x80, 0];
 
+/// The bytes of a chain that fit into its buffer without growing it.
+const USUAL_LENGTH: usize = 256;
+
 /// One call of a chain, in the form that is sent to other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -37,46 +40,92 @@ pub struct ChainLink {
     pub method: String,
 }
 
-/// Returns the bytes of a chain. `parent` has the links of the calls and of their metadata.
-#[must_use]
-pub fn encode_chain(mut parent: Option<Vec<ChainLink>>, rare: &RareFields, is_follow_up: bool) -> Vec<u8> {
-    let mut add = |link| parent.get_or_insert_default().push(link);
-    if rare.is_live {
-        add(link(0, String::new(), LIVE.into()));
-    }
-    if let Some(once) = rare.once {
-        add(once.to_link());
-    }
-    if rare.is_json {
-        add(link(0, String::new(), JSON.into()));
-    }
-    let mark = if is_follow_up { FOLLOW_UP } else { &[] };
-    let front = match &rare.credential {
-        Some(credential) => {
-            let secret = credential.reveal().as_bytes();
-            // A chain with a longer one is refused for its length.
-            let length = u16::try_from(secret.len()).unwrap_or(u16::MAX);
-            [mark, &[0], &length.to_le_bytes(), secret].concat()
-        }
-        None if parent.is_none() => return mark.to_vec(),
-        None => mark.to_vec(),
-    };
-    // A chain consists of strings and numbers, so encoding it cannot fail.
-    postcard::to_extend(&parent.unwrap_or_default(), front).unwrap_or_default()
+/// The calls that have led to a call, root first, and its metadata.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Chain<'a> {
+    /// The calls.
+    pub calls: Vec<ChainLink>,
+    /// The keys with their values.
+    pub metadata: Vec<(&'a str, &'a str)>,
 }
 
-/// Returns the links of the calls and of their metadata, and puts the rest of a chain into `rare`.
+/// Returns the bytes of a chain.
+#[must_use]
+pub fn encode_chain(parent: Option<&Chain<'_>>, rare: &RareFields, is_follow_up: bool) -> Vec<u8> {
+    let (calls, metadata) = parent.map_or((&[][..], &[][..]), |parent| (&parent.calls, &parent.metadata));
+    let marks = usize::from(rare.is_live) + usize::from(rare.once.is_some()) + usize::from(rare.is_json);
+    let mark = if is_follow_up { FOLLOW_UP } else { &[] };
+    if parent.is_none() && marks == 0 && rare.credential.is_none() {
+        return mark.to_vec();
+    }
+    let mut bytes = Vec::with_capacity(USUAL_LENGTH);
+    bytes.extend_from_slice(mark);
+    if let Some(credential) = &rare.credential {
+        let secret = credential.reveal().as_bytes();
+        // A chain with a longer one is refused for its length.
+        let length = u16::try_from(secret.len()).unwrap_or(u16::MAX);
+        bytes.push(0);
+        bytes.extend_from_slice(&length.to_le_bytes());
+        bytes.extend_from_slice(secret);
+    }
+    put_number(&mut bytes, (calls.len() + metadata.len() + marks) as u64);
+    for link in calls {
+        put_link(&mut bytes, link.call, &link.actor, ["", &link.method]);
+    }
+    for (key, value) in metadata {
+        put_link(&mut bytes, 0, value, [METADATA, key]);
+    }
+    if rare.is_live {
+        put_link(&mut bytes, 0, "", ["", LIVE]);
+    }
+    if let Some(link) = rare.once.map(OnceId::to_link) {
+        put_link(&mut bytes, link.call, &link.actor, ["", &link.method]);
+    }
+    if rare.is_json {
+        put_link(&mut bytes, 0, "", ["", JSON]);
+    }
+    bytes
+}
+
+/// Appends a link as postcard writes it. Its method consists of two parts.
+fn put_link(bytes: &mut Vec<u8>, call: u64, actor: &str, [prefix, method]: [&str; 2]) {
+    put_number(bytes, call);
+    put_number(bytes, actor.len() as u64);
+    bytes.extend_from_slice(actor.as_bytes());
+    put_number(bytes, (prefix.len() + method.len()) as u64);
+    bytes.extend_from_slice(prefix.as_bytes());
+    bytes.extend_from_slice(method.as_bytes());
+}
+
+fn put_number(bytes: &mut Vec<u8>, mut number: u64) {
+    while number >= 0x80 {
+        bytes.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    bytes.push(number as u8);
+}
+
+/// Returns the calls and the metadata of a chain, and puts its rest into `rare`.
 ///
 /// # Errors
 /// If the bytes are no chain.
-pub fn decode_chain(chain: &[u8], rare: &mut RareFields) -> Result<Vec<ChainLink>, CodecError> {
-    let (credential, links) = split_credential(chain);
-    let mut links: Vec<ChainLink> = if links.is_empty() { Vec::new() } else { Postcard::read_own(links)? };
+#[allow(clippy::disallowed_methods, reason = "the links are not nested, and borrow their texts")]
+pub fn decode_chain<'a>(bytes: &'a [u8], rare: &mut RareFields) -> Result<Chain<'a>, postcard::Error> {
+    let (credential, links) = split_credential(bytes);
+    let mut links: Vec<(u64, &str, &str)> = if links.is_empty() { Vec::new() } else { postcard::from_bytes(links)? };
     rare.credential = credential.and_then(|secret| str::from_utf8(secret).ok()).map(Credential::new);
-    rare.is_json = links.pop_if(|link| link.method == JSON).is_some();
-    rare.once = OnceId::take_from(&mut links);
-    rare.is_live = links.pop_if(|link| link.method == LIVE).is_some();
-    Ok(links)
+    let mut take_last = |wanted: &str| links.pop_if(|(_, _, method)| *method == wanted);
+    rare.is_json = take_last(JSON).is_some();
+    rare.once = take_last(ONCE).and_then(|(caller, numbers, _)| OnceId::of_link(caller, numbers));
+    rare.is_live = take_last(LIVE).is_some();
+    let mut chain = Chain::default();
+    for (call, actor, method) in links {
+        match method.strip_prefix(METADATA) {
+            Some(key) => chain.metadata.push((key, actor)),
+            None => chain.calls.push(link(call, actor.into(), method.into())),
+        }
+    }
+    Ok(chain)
 }
 
 /// Returns `true` if a chain has the mark of a follow-up.
@@ -146,10 +195,12 @@ pub fn stream_message_in(link: &ChainLink) -> Option<&str> {
     if link.method == STREAM { Some(&link.actor) } else { None }
 }
 
-/// Returns `true` for a link that methods believe: the id of a post, or the user that a gateway has admitted.
-#[must_use]
-pub fn needs_trust(link: &ChainLink) -> bool {
-    is_post(&link.method) || matches!(metadata_in(link), Some((USER | OnceId::OWNER, _)))
+impl Chain<'_> {
+    /// Removes what methods believe: the id of a post, and the user that a gateway has admitted.
+    pub fn remove_claims(&mut self) {
+        self.calls.retain(|link| !is_post(&link.method));
+        self.metadata.retain(|(key, _)| !matches!(*key, USER | OnceId::OWNER));
+    }
 }
 
 impl OnceId {
@@ -162,8 +213,12 @@ impl OnceId {
     /// Removes the id from the end of a call's chain.
     pub fn take_from(links: &mut Vec<ChainLink>) -> Option<Self> {
         let link = links.pop_if(|link| link.method == ONCE)?;
-        let (number, oldest) = link.actor.split_once(' ')?;
-        Some(Self { caller: link.call, number: number.parse().ok()?, oldest: oldest.parse().ok()? })
+        Self::of_link(link.call, &link.actor)
+    }
+
+    fn of_link(caller: u64, numbers: &str) -> Option<Self> {
+        let (number, oldest) = numbers.split_once(' ')?;
+        Some(Self { caller, number: number.parse().ok()?, oldest: oldest.parse().ok()? })
     }
 }
 
@@ -171,8 +226,19 @@ impl OnceId {
 mod tests {
     use super::*;
 
-    fn calls() -> Vec<ChainLink> {
-        vec![link(7, "a".into(), "m".into()), metadata_link("tenant", "north")]
+    fn calls() -> Chain<'static> {
+        Chain { calls: vec![link(7, "a".into(), "m".into())], metadata: vec![("tenant", "north")] }
+    }
+
+    #[test]
+    fn long_numbers_and_texts_are_written_as_postcard_does() {
+        for length in [0, 118, 119, 127, 128, 16_383, 16_384] {
+            let text = "x".repeat(length);
+            let call = link(u64::MAX >> (length % 64), text.clone(), text.clone());
+            let chain = Chain { calls: vec![call.clone()], metadata: vec![(&text, &text)] };
+            let expected = postcard::to_extend(&vec![call, metadata_link(&text, &text)], Vec::new()).unwrap();
+            assert_eq!(encode_chain(Some(&chain), &RareFields::default(), false), expected);
+        }
     }
 
     #[test]
@@ -181,7 +247,7 @@ mod tests {
         let rare =
             RareFields { credential: Some(Credential::new("key")), once, is_json: true, ..RareFields::default() };
         let links = b"\x04\x07\x01a\x01m\x00\x05north\x0fmetadata tenant\x03\x035 4\x0cexactly once\x00\x00\x04json";
-        let chain = encode_chain(Some(calls()), &rare, false);
+        let chain = encode_chain(Some(&calls()), &rare, false);
         assert_eq!(chain, [&b"\x00\x03\x00key"[..], links].concat());
     }
 
@@ -196,7 +262,7 @@ mod tests {
                 ..RareFields::default()
             };
             let parent = (bits & 4 != 0).then(calls);
-            let chain = encode_chain(parent.clone(), &written, bits & 16 != 0);
+            let chain = encode_chain(parent.as_ref(), &written, bits & 16 != 0);
             let mut read = RareFields::default();
             assert_eq!(decode_chain(&chain, &mut read).unwrap(), parent.unwrap_or_default());
             assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 32, bits == 0));

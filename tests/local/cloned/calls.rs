@@ -7,7 +7,7 @@ use std::sync::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, CallError, Context, Node, SystemError, distributed_actor, snapshot::SnapshotRequest,
+    ActorRef, CallError, Context, Node, SpawnOptions, SystemError, distributed_actor, snapshot::SnapshotRequest,
 };
 use futures::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -121,10 +121,13 @@ async fn calls_that_block_run_at_the_same_time_and_leave_a_thread_free() {
     let node = Node::builder().start().await.unwrap();
     for (kind, calls, at_once) in [("plain", 300, 128), ("shared", 6, 6), ("pool", 6, 6), ("behind conditions", 3, 4)] {
         let hall = Hall::default();
-        let plain = node.spawn_cloned(hall.clone());
+        let plain = node.spawn_cloned_with(hall.clone(), SpawnOptions::new().blocking());
         let shared = SharedHall(hall.clone());
-        let shared =
-            if kind == "pool" { node.spawn_pool(6, move || shared.clone()) } else { node.spawn_cloned(shared) };
+        let shared = if kind == "pool" {
+            node.spawn_pool(6, move || shared.clone())
+        } else {
+            node.spawn_cloned_with(shared, SpawnOptions::new().blocking())
+        };
         for _ in 0..calls {
             if kind == "behind conditions" {
                 plain.wait_if_open().send().unwrap();

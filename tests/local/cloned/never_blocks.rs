@@ -1,4 +1,4 @@
-//! Cloned servers and pools with the option `never_blocks`.
+//! Cloned servers by default, and pools with the option `never_blocks`.
 
 use std::{
     collections::HashSet,
@@ -70,7 +70,7 @@ fn run(workers: usize, kind: Kind, test: impl AsyncFnOnce(Desk, [ActorRef<Desk>;
         let options = SpawnOptions::new().never_blocks();
         let original = desk.clone();
         let here = match kind {
-            Kind::Cloned => node.spawn_cloned_with(original, options),
+            Kind::Cloned => node.spawn_cloned(original),
             Kind::Pool => node.spawn_pool_with(8, move || original.clone(), options),
         };
         node.register("desk", &here).unwrap();
@@ -133,6 +133,27 @@ fn a_panic_fails_one_call_and_a_kill_all_that_wait() {
             };
             let cut = Err(CallError::System(SystemError::ActorStopped { outcome: Outcome::Unknown }));
             assert_eq!(tokio::join!(here.halve(2), there.halve(2), kills), (cut.clone(), cut, ()));
+        });
+    }
+}
+
+#[test]
+fn a_short_method_that_begins_on_the_reader_may_wait_panic_or_be_killed() {
+    for workers in [1, 2] {
+        run(workers, Kind::Cloned, async |desk, [here, there]| {
+            desk.gate.add_permits(300);
+            for number in 0..300 {
+                let halved = there.halve(number).await;
+                assert_eq!(halved.ok(), number.is_multiple_of(2).then_some(number / 2));
+            }
+            desk.arrivals.forget_permits(300);
+            let calls = join_all((0..20).map(|_| there.halve(2)));
+            let kills = async {
+                desk.arrivals.acquire_many(20).await.unwrap().forget();
+                ActorRef::kill(&here).await.unwrap();
+            };
+            let cut = Err(CallError::System(SystemError::ActorStopped { outcome: Outcome::Unknown }));
+            assert_eq!(tokio::join!(calls, kills).0, vec![cut; 20]);
         });
     }
 }

@@ -1,16 +1,15 @@
-//! The threads that a node adds for a cloned server, and calls from other nodes on a runtime with workers.
+//! Cloned servers and pools that block, and calls from other nodes on a runtime with workers.
 
 use std::{
     sync::{
         Arc, OnceLock,
         atomic::{AtomicUsize, Ordering::SeqCst},
-        mpsc,
     },
     thread,
     time::{Duration, Instant},
 };
 
-use distributed_actor::{ActorRef, CallError, Node, Outcome, SystemError, distributed_actor};
+use distributed_actor::{ActorRef, CallError, Node, Outcome, SpawnOptions, SystemError, distributed_actor};
 use futures::future::join_all;
 use tokio::{
     runtime::{Builder, Handle, Runtime},
@@ -34,20 +33,6 @@ struct Floor {
 
 #[distributed_actor]
 impl Workshop {
-    #[distributed]
-    async fn compute(&self, time: Duration) {
-        task::yield_now().await;
-        let began = Instant::now();
-        while began.elapsed() < time {}
-    }
-
-    #[distributed]
-    fn compute_and_count(&self) {
-        let began = Instant::now();
-        while began.elapsed() < 40 * MS {}
-        self.0.inside.fetch_add(1, SeqCst);
-    }
-
     /// Computes until the time is over or the door opens, and counts that.
     #[distributed]
     async fn toil(&self, time: Duration, awaits: usize) {
@@ -100,6 +85,11 @@ impl Workshop {
         let bell = self.0.bell.notified();
         self.0.inside.fetch_add(1, SeqCst);
         bell.await;
+    }
+
+    #[distributed]
+    fn use_driver(&self) -> u32 {
+        Builder::new_current_thread().build().unwrap().block_on(async { 7 })
     }
 
     #[distributed]
@@ -157,85 +147,43 @@ async fn client_of(server: &Node, actor: &ActorRef<Workshop>) -> (Node, ActorRef
     (client, service)
 }
 
-/// Only Linux tells a thread that computes, or waits for a core, from one that blocks.
-#[cfg(target_os = "linux")]
-#[test]
-fn a_server_that_never_blocks_needs_at_most_eight_added_threads() {
-    // The threads of other tests would block these in the allocator.
-    actor_testkit::in_own_process(|| {
-        for workers in [1, 2, 4] {
-            let added = run(workers, 512, async {
-                let node = node().await;
-                let server = node.spawn_cloned(Workshop::default());
-                for (time, rounds) in [(Duration::ZERO, 20), (MS / 20, 10), (3 * MS, 1)] {
-                    for _ in 0..rounds {
-                        server.compute(time).await.unwrap();
-                        let replies = join_all((0..100).map(|_| server.compute(time).into_future())).await;
-                        assert!(replies.iter().all(Result::is_ok));
-                    }
-                }
-            });
-            assert!(added <= 8, "{added} threads beside {workers} workers");
-        }
-    });
+fn blocking(node: &Node, workshop: &Workshop) -> ActorRef<Workshop> {
+    node.spawn_cloned_with(workshop.clone(), SpawnOptions::new().blocking())
 }
 
 #[test]
-fn calls_that_block_get_128_added_threads_and_no_more() {
-    for workers in [1, 3] {
-        let (runtime, started) = runtime(workers, 512);
-        let node = runtime.block_on(node());
-        let workshop = Workshop::default();
-        let servers = [node.spawn_cloned(workshop.clone()), node.spawn_cloned(workshop.clone())];
-        for server in servers.iter().cycle().take(400) {
-            server.block_after_await().send().unwrap();
-        }
-        // In the end they take the last worker, too, so that nothing runs.
-        let began = Instant::now();
-        while workshop.0.inside.load(SeqCst) < 128 + workers && began.elapsed() < LONG {
-            thread::sleep(MS);
-        }
-        let counts = [workshop.0.inside.load(SeqCst), started.load(SeqCst)];
-        workshop.0.door.set(()).unwrap();
-        assert_eq!(counts, [128 + workers; 2]);
-        runtime.block_on(workshop.until_inside(400));
-    }
-}
-
-#[test]
-fn a_call_runs_although_all_added_threads_wait_for_it() {
-    for workers in [1, 2] {
-        run(workers, 512, async {
+fn a_call_has_a_thread_while_it_runs_and_none_while_it_awaits() {
+    for (workers, is_pool) in [(1, false), (1, true), (2, false), (3, true)] {
+        let added = run(workers, 40, async move {
             let node = node().await;
-            let [inner, outer @ ..] = [(); 3].map(|()| node.spawn_cloned(Workshop::default()));
-            let calls = outer.iter().cycle().take(300).map(|server| server.call_in_place(inner.clone()).into_future());
-            assert_eq!(join_all(calls).await, vec![Ok(7); 300]);
+            let workshop = Workshop::default();
+            let original = workshop.clone();
+            let server =
+                if is_pool { node.spawn_pool(400, move || original.clone()) } else { blocking(&node, &original) };
+            let (_client, service) = client_of(&node, &server).await;
+            for _ in 0..300 {
+                server.wait().send().unwrap();
+            }
+            workshop.until_inside(300).await;
+            for _ in 0..15 {
+                server.block().send().unwrap();
+                service.block_after_await().send().unwrap();
+            }
+            workshop.until_inside(330).await;
+            assert_eq!(service.use_driver().await, Ok(7));
+            workshop.0.door.set(()).unwrap();
         });
+        assert!((30..=40).contains(&added), "{added}");
     }
 }
 
-#[cfg(target_os = "linux")]
-#[test]
-fn a_quick_call_passes_long_ones_that_wait() {
-    run(1, 512, async {
-        let node = node().await;
-        let workshop = Workshop::default();
-        let slow = node.spawn_cloned(workshop.clone());
-        let quick = node.spawn_cloned(Workshop::default());
-        let burst = join_all((0..100).map(|_| slow.compute_and_count().into_future()));
-        // This shows that the method is long.
-        slow.compute_and_count().await.unwrap();
-        let (_, ended) = tokio::join!(burst, async {
-            workshop.until_inside(2).await;
-            quick.echo(1).await.unwrap();
-            workshop.0.inside.load(SeqCst)
-        });
-        assert!(ended < 80, "it has waited for {ended} calls");
-    });
+#[tokio::test]
+#[should_panic = "the option `blocking` is only for a cloned server or a pool"]
+async fn any_other_actor_refuses_the_option() {
+    drop(node().await.spawn_with(Workshop::default(), SpawnOptions::new().blocking()));
 }
 
 /// If each quick call or await had to wait for a long call, the long ones would all end first.
-#[cfg(target_os = "linux")]
 #[test]
 fn quick_calls_go_on_beside_a_batch_of_long_ones() {
     for (workers, is_pool, awaits) in [(1, false, 0), (1, true, 1), (2, false, 1), (2, true, 0)] {
@@ -243,98 +191,20 @@ fn quick_calls_go_on_beside_a_batch_of_long_ones() {
             let node = node().await;
             let workshop = Workshop::default();
             let original = workshop.clone();
-            let busy =
-                if is_pool { node.spawn_pool(100, move || original.clone()) } else { node.spawn_cloned(original) };
+            let busy = if is_pool { node.spawn_pool(20, move || original.clone()) } else { blocking(&node, &original) };
             let other = node.spawn_cloned(Workshop::default());
-            for _ in 0..100 {
-                busy.toil(500 * MS, awaits).send().unwrap();
+            for _ in 0..10 {
+                busy.toil(LONG, awaits).send().unwrap();
             }
             // The other workers of the pool may not have started yet.
             let quick = if is_pool { &other } else { &busy };
             for number in 0..100 {
                 assert_eq!(quick.echo(number).await, Ok(number));
             }
-            other.toil(Duration::ZERO, 100).await.unwrap();
+            other.toil(Duration::ZERO, 10).await.unwrap();
             let ended = workshop.0.inside.load(SeqCst);
             workshop.0.door.set(()).unwrap();
-            assert!(ended < 90, "they have waited for {ended} calls: {workers} {is_pool} {awaits}");
-        });
-    }
-}
-
-#[test]
-fn calls_that_block_all_begin_beside_many_servers_that_compute() {
-    run(2, 512, async {
-        let node = node().await;
-        let load = Workshop::default();
-        let mut callers = task::JoinSet::new();
-        for server in [(); 12].map(|()| node.spawn_cloned(load.clone())) {
-            for server in vec![server; 3] {
-                callers.spawn(async move { while server.toil(5 * MS, 0).await.is_ok() {} });
-            }
-        }
-        load.until_inside(36).await;
-        let workshop = Workshop::default();
-        let server = node.spawn_cloned(workshop.clone());
-        for _ in 0..40 {
-            server.block().send().unwrap();
-        }
-        workshop.until_inside(40).await;
-        workshop.0.door.set(()).unwrap();
-        assert!(callers.try_join_next().is_none(), "a call that computes has failed");
-    });
-}
-
-#[test]
-fn a_thread_that_starts_late_does_not_cost_the_last_worker() {
-    for (workers, is_pool, quick_calls) in [(1, false, 0), (1, false, 150), (1, true, 0), (2, false, 0), (3, true, 0)] {
-        let workshop = Workshop::default();
-        let floor = workshop.0.clone();
-        let started = AtomicUsize::new(0);
-        let mut builder = Builder::new_multi_thread();
-        builder.on_thread_start(move || {
-            // No added thread starts before a call has given up waiting for it.
-            let is_added = started.fetch_add(1, SeqCst) >= workers;
-            while is_added && floor.inside.load(SeqCst) < workers && floor.door.get().is_none() {
-                thread::sleep(50 * MS);
-            }
-        });
-        let runtime = builder.worker_threads(workers).enable_all().build().unwrap();
-        let (answer, answered) = mpsc::channel();
-        let original = workshop.clone();
-        runtime.spawn(async move {
-            let node = node().await;
-            let workshop = original.clone();
-            let server =
-                if is_pool { node.spawn_pool(20, move || original.clone()) } else { node.spawn_cloned(original) };
-            for number in 0..quick_calls {
-                assert_eq!(server.echo(number).await, Ok(number));
-            }
-            for _ in 0..10 {
-                server.block().send().unwrap();
-            }
-            workshop.until_inside(10).await;
-            answer.send(server.echo(7).await).unwrap();
-        });
-        // A runtime without a free worker would not notice a timeout.
-        let echoed = answered.recv_timeout(LONG);
-        workshop.0.door.set(()).unwrap();
-        runtime.shutdown_background();
-        assert_eq!(echoed, Ok(Ok(7)), "{workers} {is_pool} {quick_calls}");
-    }
-}
-
-#[test]
-fn calls_that_block_briefly_get_more_threads() {
-    for workers in [1, 2] {
-        run(workers, 512, async {
-            let node = node().await;
-            let server = node.spawn_cloned(Workshop::default());
-            let mut most = 0;
-            while most < 16 {
-                let replies = join_all((0..24).map(|_| server.nap().into_future())).await;
-                most = replies.into_iter().map(Result::unwrap).max().unwrap();
-            }
+            assert_eq!(ended, 0, "{workers} {is_pool} {awaits}");
         });
     }
 }
@@ -343,25 +213,18 @@ fn calls_that_block_briefly_get_more_threads() {
 fn calls_that_wait_for_each_other_in_a_loop_all_begin() {
     run(1, 512, async {
         let node = node().await;
-        let server = node.spawn_cloned(Workshop::default());
+        let server = blocking(&node, &Workshop::default());
         let replies = join_all((0..10).map(|_| server.spin_until_inside(10).into_future())).await;
         assert_eq!(replies, vec![Ok(()); 10]);
     });
 }
 
 #[test]
-fn a_server_shares_the_only_thread_for_blocking_work_and_does_without_it() {
+fn a_server_shares_the_only_thread_for_blocking_work() {
     run(1, 1, async {
         let node = node().await;
-        let server = node.spawn_cloned(Workshop::default());
+        let server = blocking(&node, &Workshop::default());
         assert_eq!(server.use_blocking_thread().await, Ok(7));
-        let (_release, released) = mpsc::channel::<()>();
-        let (begin, begun) = tokio::sync::oneshot::channel();
-        task::spawn_blocking(move || (begin.send(()), released.recv()));
-        begun.await.unwrap();
-        for number in 0..1000 {
-            assert_eq!(server.echo(number).await, Ok(number));
-        }
     });
 }
 
@@ -390,7 +253,7 @@ fn remote_callers_get_their_replies_while_the_calls_between_them_block() {
         run(workers, 512, async {
             let node = node().await;
             let workshop = Workshop::default();
-            let (_client, service) = client_of(&node, &node.spawn_cloned(workshop.clone())).await;
+            let (_client, service) = client_of(&node, &blocking(&node, &workshop)).await;
             let calls = (0..20).map(async |number| {
                 service.block_after_await().send().unwrap();
                 assert_eq!(service.echo(number).await, Ok(number));
@@ -441,12 +304,12 @@ fn each_end_of_a_server_reaches_the_calls_that_a_reader_has_handed_out() {
 
 #[test]
 fn the_end_of_the_runtime_drops_the_clones_of_calls_that_wait() {
-    for workers in [1, 2] {
+    for (workers, is_blocking) in [(1, false), (1, true), (2, false), (2, true)] {
         let workshop = Workshop::default();
         let (runtime, _) = runtime(workers, 512);
         let kept = runtime.block_on(async {
             let node = node().await;
-            let server = node.spawn_cloned(workshop.clone());
+            let server = if is_blocking { blocking(&node, &workshop) } else { node.spawn_cloned(workshop.clone()) };
             let (client, service) = client_of(&node, &server).await;
             wait_on_task(&service);
             workshop.until_inside(1).await;

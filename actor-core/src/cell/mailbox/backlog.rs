@@ -3,6 +3,7 @@
 use std::{
     any::Any,
     collections::{BTreeMap, BTreeSet, VecDeque},
+    mem,
     sync::Arc,
     task::Waker,
 };
@@ -10,7 +11,7 @@ use std::{
 use actor_wire::Instant;
 use tokio::sync::SetOnce;
 
-use super::KEPT_LENGTH_MAX;
+use super::{KEPT_LENGTH_MAX, aside::Aside};
 use crate::{CallScope, MethodInfo, call::enqueue::Stop, scheduler::estimate::RunMode};
 
 /// The properties of a job that matter to the mailbox.
@@ -30,6 +31,12 @@ pub(crate) trait MailboxItem {
     fn may_be_evicted(&self) -> bool {
         true
     }
+    /// Returns `true` if the two jobs, once they are set aside, are always ready at the same time.
+    fn has_same_condition(&self, _other: &Self) -> bool {
+        false
+    }
+    /// Notes that the job has waited for its condition, which says nothing about the actor's load.
+    fn has_waited_for_condition(&mut self) {}
     /// Returns the method, and the call that the job descends from.
     fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
         (None, None)
@@ -126,7 +133,7 @@ pub(super) struct Backlog<J> {
     pub(super) queue: VecDeque<QueuedJob<J>>,
     pub(super) packed: PackedMessages,
     /// Jobs that were taken out of the queue, and wait for the condition of their method.
-    pub(super) aside: VecDeque<J>,
+    pub(super) aside: Aside<J>,
     pub(super) next_ticket: u64,
     pub(super) next_urgent: u64,
     /// Woken when there is room for the jobs with these tickets.
@@ -299,7 +306,7 @@ impl<J> Backlog<J> {
         Box::new(Self {
             queue: VecDeque::new(),
             packed: None,
-            aside: VecDeque::new(),
+            aside: Aside::default(),
             next_ticket: FIRST_TICKET + used,
             next_urgent: NO_TICKET + 1 + used,
             admitted: BTreeMap::new(),
@@ -325,9 +332,14 @@ impl<J> Backlog<J> {
     }
 
     /// Removes and returns the jobs that are `of_kind`: first those that were set aside, then those in the queue.
-    pub(super) fn remove_all(&mut self, of_kind: impl Fn(&J) -> bool) -> Vec<J> {
-        let (of_aside, kept): (VecDeque<_>, VecDeque<_>) = self.aside.drain(..).partition(&of_kind);
-        self.aside = kept;
+    pub(super) fn remove_all(&mut self, of_kind: impl Fn(&J) -> bool) -> Vec<J>
+    where
+        J: MailboxItem,
+    {
+        let (of_aside, kept): (Vec<_>, Vec<_>) = mem::take(&mut self.aside).into_jobs().partition(&of_kind);
+        for job in kept {
+            self.aside.push(job);
+        }
         let (of_queue, kept): (VecDeque<_>, VecDeque<_>) =
             self.queue.drain(..).partition(|waiting| of_kind(&waiting.job));
         self.queue = kept;

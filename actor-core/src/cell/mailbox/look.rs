@@ -64,7 +64,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     pub(crate) fn callers(&self) -> Vec<CallScope> {
         let inner = self.lock();
         let Some(backlog) = &inner.backlog else { return Vec::new() };
-        let jobs = backlog.queue.iter().map(|queued| &queued.job).chain(&backlog.aside);
+        let jobs = backlog.queue.iter().map(|queued| &queued.job).chain(backlog.aside.iter());
         jobs.filter_map(|job| job.describe().1).collect()
     }
 
@@ -115,7 +115,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         if let Some(backlog) = &self.lock().backlog {
             queue = backlog.queue.len() + backlog.aside.len();
             oldest = backlog.queue.front().map(|oldest| oldest.ticket);
-            let all = backlog.queue.iter().map(|queued| &queued.job).chain(&backlog.aside);
+            let all = backlog.queue.iter().map(|queued| &queued.job).chain(backlog.aside.iter());
             jobs = all.take(waiting_max).map(J::describe).collect();
             runs.extend(backlog.runs.iter().cloned());
         }

@@ -143,7 +143,7 @@ impl<A: DistributedActor> WorkerFactory<A> {
     ) -> Arc<ActorCell<A::System>> {
         let worker_options = options.of_worker();
         // The front only hands out jobs, which must not wait for a busy dispatcher.
-        let options = CellOptions { dispatcher: None, ..options };
+        let options = CellOptions { dispatcher: None, is_blocking: None, ..options };
         let front =
             Arc::new(Front { has_stop_hook: A::HAS_ON_STOP, worker_options, restart_state, workers: Mutex::default() });
         ActorCell::spawn(self.factory.core(system), Self::FRONT, options, Some(front), &mut |_| None)

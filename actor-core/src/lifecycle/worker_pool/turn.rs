@@ -7,10 +7,10 @@ use super::{
     workers::Workers,
 };
 use crate::{
-    ActorSystem, BoxFuture,
+    ActorSystem, BoxFuture, MethodInfo,
     call::frame::MethodKind,
     cell::{AnyActor, AnyWork, Job, JobHead, access::Access, nothing},
-    scheduler::{budget::without_budget, next_task::run_long},
+    scheduler::{blocking::outside_runtime, budget::without_budget},
 };
 
 /// A part of the load of a worker. Dropping this frees the worker, however its job has ended.
@@ -18,6 +18,7 @@ pub(super) struct WorkerTurn<S: ActorSystem> {
     workers: Arc<Workers<S>>,
     /// What the worker's load counts already. `None` for a job that needs no turn of its own.
     assignment: Option<Assignment>,
+    method: Option<&'static MethodInfo>,
     /// `true` if the job interleaves with others.
     is_shared: bool,
     /// `true` while a job has not returned.
@@ -26,23 +27,21 @@ pub(super) struct WorkerTurn<S: ActorSystem> {
 
 impl<S: ActorSystem> WorkerTurn<S> {
     pub(super) fn new(workers: &Arc<Workers<S>>, assignment: Option<Assignment>) -> Self {
-        Self { workers: workers.clone(), assignment, is_shared: false, is_open: false }
+        Self { workers: workers.clone(), assignment, method: None, is_shared: false, is_open: false }
     }
 
     /// Returns a job that runs `job`, and ends the turn with it.
     pub(super) fn around(mut self, mut job: Box<Job<S>>) -> Box<Job<S>> {
         let head = JobHead { method: job.head.method, kind: job.head.kind, call: job.head.call.take() };
+        self.method = head.method;
         self.is_shared = head.kind == MethodKind::Shared;
         self.is_open = true;
         Job::new(head, Handed { job, turn: Some(self) })
     }
 
-    /// Runs user code, and lets the other tasks of this thread leave first, unless the code cannot hold them up. Workers on a
-    /// dispatcher take turns on one thread anyway.
+    /// Runs user code.
     pub(super) fn compute(&self, run: &mut dyn FnMut()) {
-        let worker = &self.workers.cells[0];
-        let may_block = worker.dispatcher().is_none() && !worker.never_blocks();
-        let _long = if may_block { Some(run_long(&worker.system)) } else { None };
+        let _running = self.workers.cells[0].note_on_worker(self.method);
         run();
     }
 
@@ -81,7 +80,7 @@ struct Handed<S: ActorSystem> {
 impl<S: ActorSystem> AnyWork<S> for Handed<S> {
     fn run(&mut self, actor: &mut dyn AnyActor<S>) {
         if let Some(turn) = &mut self.turn {
-            turn.compute(&mut || without_budget(|| self.job.work.run(actor)));
+            turn.compute(&mut || outside_runtime(|| without_budget(|| self.job.work.run(actor))));
             turn.is_open = false;
         }
     }

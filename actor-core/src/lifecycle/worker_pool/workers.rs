@@ -347,8 +347,8 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
         true
     }
 
-    fn server_address(&self) -> Option<usize> {
-        Some(self.workers.as_ptr().addr())
+    fn is_of_worker(&self) -> bool {
+        true
     }
 
     fn belongs_to_pool(&self) -> bool {

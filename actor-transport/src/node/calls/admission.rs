@@ -1,5 +1,6 @@
 //! The hook that admits the calls of peers.
 
+use actor_wire::forms;
 use std::{any::Any, fmt, sync::Arc};
 
 use actor_core::{
@@ -174,7 +175,10 @@ pub(super) fn listed_method(name: &str, constructs: bool) -> Option<&'static Met
 pub(crate) fn renamed(refusal: SystemError, method: &MethodInfo, name: &str) -> SystemError {
     match refusal {
         SystemError::Unauthorized { why } => {
-            SystemError::Unauthorized { why: why.replacen(method.name(), name, 1).into() }
+            // The name of an unknown method is empty, and the code has to stay in front.
+            let text = forms::code_in(&why).map_or(&*why, |(_, text)| text);
+            let code = why.strip_suffix(text).unwrap_or_default();
+            SystemError::Unauthorized { why: format!("{code}{}", text.replacen(method.name(), name, 1)).into() }
         }
         error => error,
     }

@@ -2,8 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{ActorId, CancelToken, DeadLetter, Header, MethodInfo, MethodTypes, SystemError, TraceParent};
-use actor_wire::{Instant, Terminated, forms::unknown_operation, now};
+use actor_core::{
+    ActorId, CancelToken, DeadLetter, Header, MethodInfo, MethodTypes, RunningMethod, SystemError, TraceParent,
+};
+use actor_wire::{Instant, Terminated, forms::unknown_operation};
 
 use super::{
     admission::{admit_call, admit_unknown},
@@ -24,9 +26,6 @@ use crate::{
     },
     protocol::{Ancestry, CloseReason, Event, InboundCall, InboundKey, RemoteMethod},
 };
-
-/// A method that keeps a reader's thread for this long is reported.
-const REPORTED_BLOCK_MIN: Duration = Duration::from_secs(1);
 
 /// The reader's state after it has served, and the result. `None` if another task has taken over the reading.
 pub(crate) type AfterServing = Option<(Box<ReaderState>, Result<(), CloseReason>)>;
@@ -198,7 +197,7 @@ fn read_header(
     header.parent = link.caller().cloned();
     if let Some(ancestry) = ancestry {
         let trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes);
-        let decoded = header.decode_chain(&ancestry.chain, trace, |links, rare| link.correct_claims(links, rare));
+        let decoded = header.decode_chain(&ancestry.chain, trace, |chain, rare| link.correct_claims(chain, rare));
         if let Err(why) = decoded {
             return Err(SystemError::BadArguments { method: "the chain of calls".into(), why: why.to_string().into() });
         }
@@ -339,36 +338,26 @@ fn run_users_code(
     is_slow_to_decode: bool,
     begin: impl FnOnce() -> Option<CancelToken>,
 ) {
-    let Some(arrived) = reader.as_ref().map(|reader| reader.budget.arrived) else { return };
     let token = if !link.inner.runtimes.allows_takeover {
         begin()
     } else if !is_slow_to_decode || !link.inner.runtimes.has_workers {
+        let _running = RunningMethod::begin(Some(method));
         takeover::offer(reader, begin)
     } else {
         // While long arguments are decoded, another thread runs the other tasks of this one.
         block_in_place(|| takeover::offer(reader, begin))
     };
     if reader.is_none() {
-        return after_takeover(link, method, arrived, key.zip(token));
+        return after_takeover(link, key.zip(token));
     }
     if let (Some(token), Some(key)) = (token, key) {
         link.running(key, token);
     }
 }
 
-/// Reports a method that has blocked, and cancels the rest of it if its caller has given up meanwhile.
+/// Cancels the rest of a method that has blocked, if its caller has given up meanwhile.
 #[cold]
-fn after_takeover(link: &PeerLink, method: &MethodInfo, arrived: Instant, call: Option<(InboundKey, CancelToken)>) {
-    let blocked = now().saturating_duration_since(arrived);
-    if blocked >= REPORTED_BLOCK_MIN {
-        let method = method.name();
-        let ms = blocked.as_millis();
-        tracing::warn!(
-            method,
-            ms,
-            "a method has blocked its thread; move such work to `spawn_blocking` or a dispatcher"
-        );
-    }
+fn after_takeover(link: &PeerLink, call: Option<(InboundKey, CancelToken)>) {
     // The call's token was not registered while the method blocked, so the new reader could not cancel it.
     let Some((key, token)) = call else { return };
     let is_wanted = || link.with(|session| session.is_wanted(key));

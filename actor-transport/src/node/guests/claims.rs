@@ -7,10 +7,10 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use actor_core::{ChainLink, Header, OnceId, OneLine, SystemError};
+use actor_core::{Header, OnceId, OneLine, SystemError};
 use actor_wire::{
     RareFields,
-    forms::{self, USER},
+    forms::{self, Chain, USER},
 };
 
 use crate::node::PeerLink;
@@ -38,22 +38,21 @@ impl PeerLink {
     }
 
     /// Replaces what a call claims about its user by what this node knows of the connection. The hooks see the result.
-    pub(crate) fn correct_claims(&self, chain: &mut Vec<ChainLink>, rare: &RareFields) {
+    pub(crate) fn correct_claims<'a>(&'a self, chain: &mut Chain<'a>, rare: &RareFields) {
+        let mut claimed = chain.metadata.iter().filter(|(key, _)| *key == USER).map(|(_, user)| *user);
         let SpeaksFor::Only(user) = self.speaks_for(None) else {
-            if chain.iter().any(|link| matches!(forms::metadata_in(link), Some((USER, _)))) {
+            if claimed.next().is_some() {
                 self.inner.guests.note_user();
             }
             return;
         };
-        let is_false =
-            |link: &ChainLink| matches!(forms::metadata_in(link), Some((USER, claimed)) if Some(claimed) != user);
-        if !self.is_trusted() && chain.iter().any(is_false) {
+        if !self.is_trusted() && claimed.any(|claimed| Some(claimed) != user) {
             self.report_claim();
         }
-        chain.retain(|entry| !forms::needs_trust(entry));
+        chain.remove_claims();
         match user {
-            Some(user) => chain.push(forms::metadata_link(USER, user)),
-            None if rare.once.is_some() => chain.push(forms::metadata_link(OnceId::OWNER, OnceId::GUESTS)),
+            Some(user) => chain.metadata.push((USER, user)),
+            None if rare.once.is_some() => chain.metadata.push((OnceId::OWNER, OnceId::GUESTS)),
             None => {}
         }
     }
@@ -84,7 +83,7 @@ impl PeerLink {
             && let Some(caller) = call.parent.take()
         {
             self.inner.guests.note_user();
-            call.parent = Some(caller.and_metadata(USER, user)?);
+            call.parent = Some(if caller.user() == named { caller } else { caller.and_metadata(USER, user)? });
         }
         // Mix the user into the id of an `exactly_once` call, so that the peer cannot get another user's stored result.
         if let Some(untied) = call.rare.as_ref().and_then(|rare| rare.untied_once.or(rare.once))
@@ -125,8 +124,9 @@ impl PeerLink {
         if !self.inner.guests.has_users() {
             return header.encode_chain();
         }
-        let mut links = parent.as_shown_to(self.user()).to_links();
-        links.retain(|link| !matches!(forms::metadata_in(link), Some((OnceId::OWNER, _))));
-        forms::encode_chain(Some(links), header.rare.as_deref().unwrap_or(&RareFields::default()), header.is_follow_up)
+        let shown = parent.as_shown_to(self.user());
+        let mut chain = shown.to_chain();
+        chain.metadata.retain(|(key, _)| *key != OnceId::OWNER);
+        forms::encode_chain(Some(&chain), header.rare.as_deref().unwrap_or(&RareFields::default()), header.is_follow_up)
     }
 }

@@ -171,6 +171,14 @@ impl SharedSession {
         handled
     }
 
+    /// Sends a ping from this thread, if the writer is late and one is due.
+    #[cfg(not(target_family = "wasm"))]
+    pub(crate) fn ping_for_writer(&self, now: Instant) {
+        if self.update(SentBy::NextOperation, |session| session.ping_while_absent(now)) {
+            self.flush_now();
+        }
+    }
+
     /// Returns when the writer has to run next: see `Session::plan_turn`.
     pub(crate) fn plan_turn(&self, own: Option<Instant>) -> Option<Instant> {
         self.lock().session.plan_turn(own)

@@ -20,9 +20,13 @@ use std::{
 use self::{parked::Parking, serving::ClonerActivity};
 use crate::{
     ActorRef, ActorSystem, ClonedServer, Context, DistributedActor, Local, MethodInfo, WeakLocal,
+    call::frame::PanicText,
     cell::{
-        ActorCell, ActorType, AnyActor, CellCore, CellState, Job, PendingMethod, StateOwner, access::TypedActor,
-        clones::Clones, implementation::has_exclusive_method,
+        ActorCell, ActorType, AnyActor, CellCore, CellState, Job, PendingMethod, StateOwner,
+        access::TypedActor,
+        clones::{CloneTurn, Clones},
+        implementation::has_exclusive_method,
+        mailbox::LongRun,
     },
     lifecycle::{
         hooks,
@@ -108,8 +112,14 @@ struct Cloner<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Cloner<S> {
-    /// Begins an activity, if the front is idle.
-    fn activity_of_idle(&self, cell: &ActorCell<S>) -> Option<ClonerActivity<S>> {
+    /// Takes the activity of a front that has no task, or begins one. It has to be parked afterwards.
+    fn take_activity(&self, cell: &ActorCell<S>) -> Option<ClonerActivity<S>> {
+        if cell.actor_type.has_conditions || self.is_unstarted.load(Relaxed) {
+            return None;
+        }
+        if let Some(parked) = self.parking.take() {
+            return Some(parked);
+        }
         let front = cell.me.upgrade()?;
         let original = cell.mailbox.take_for_later()?;
         Some(ClonerActivity::new(front, self, original))
@@ -164,13 +174,24 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
     fn try_begin(&self, cell: &ActorCell<S>, job: Box<Job<S>>) -> Option<Box<Job<S>>> {
         // A local caller may hold a lock that the server's `Clone` needs.
         let is_remote = job.head.call.as_ref().is_some_and(|call| !call.is_local);
-        if !is_remote || cell.actor_type.has_conditions || self.is_unstarted.load(Relaxed) {
+        if !is_remote {
             return Some(job);
         }
-        let Some(mut activity) = self.parking.take().or_else(|| self.activity_of_idle(cell)) else { return Some(job) };
+        let Some(mut activity) = self.take_activity(cell) else { return Some(job) };
         let waiting = activity.try_hand_out(job);
         self.parking.park(activity);
         waiting
+    }
+
+    fn try_clone(
+        &self,
+        cell: &ActorCell<S>,
+        run: LongRun,
+    ) -> Option<Result<(Box<CellState<S>>, CloneTurn), PanicText>> {
+        let mut activity = self.take_activity(cell)?;
+        let cloned = activity.try_clone(run);
+        self.parking.park(activity);
+        cloned
     }
 
     /// Lets the start hook run on the original. Any later job starts the activity that hands jobs out to clones.

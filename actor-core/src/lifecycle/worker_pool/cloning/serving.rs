@@ -24,8 +24,9 @@ use crate::{
     cell::{
         ActorCell, AnyActor, CellState, Envelope, Job, JobEnd,
         cloned_call::ClonedCall,
-        clones::{CallKind, Clones},
+        clones::{CallKind, CloneTurn, Clones},
         input_calls::pause_if_unreferenced,
+        mailbox::LongRun,
     },
 };
 
@@ -286,8 +287,7 @@ fn is_closure<S: ActorSystem>(job: &Job<S>) -> bool {
 impl<S: ActorSystem> ClonerActivity<S> {
     /// Hands out a job that has not been in the mailbox. Returns it if it has to wait there.
     pub(super) fn try_hand_out(&mut self, job: Box<Job<S>>) -> Option<Box<Job<S>>> {
-        let room = self.calls.room();
-        if room.calls == 0 || room.places == 0 || self.front.mailbox.needs_attention() {
+        if !self.is_free() {
             return Some(job);
         }
         let Some(mut original) = self.original.take() else { return Some(job) };
@@ -296,6 +296,30 @@ impl<S: ActorSystem> ClonerActivity<S> {
         self.hand_out(job, &mut original);
         self.original = Some(original);
         None
+    }
+
+    /// Lists a call that has not been in the mailbox, and returns its clone. Returns `None` if the call has to wait there.
+    pub(super) fn try_clone(&mut self, run: LongRun) -> Option<Result<(Box<CellState<S>>, CloneTurn), PanicText>> {
+        if !self.is_free() {
+            return None;
+        }
+        let original = self.original.as_mut()?;
+        // The user's `Clone` may block, like a method.
+        S::ResultHandler::on_begin();
+        let clone = match as_method(|| catch_panic(|| (self.clone)(&mut *original.actor))) {
+            Ok(clone) => clone,
+            Err(text) => return Some(Err(text)),
+        };
+        let kind = CallKind { purpose: Purpose::default(), has_condition: false, needs_place: true };
+        let turn = self.calls.add(self.next_number, kind, run);
+        self.next_number += 1;
+        Some(Ok((clone, turn)))
+    }
+
+    /// Returns `true` if a call may begin, and would overtake none.
+    fn is_free(&self) -> bool {
+        let room = self.calls.room();
+        room.calls > 0 && room.places > 0 && !self.front.mailbox.needs_attention()
     }
 
     /// Returns what the activity needs. `waker` is woken when that may have changed.
