@@ -6,7 +6,7 @@
 # the name of the program.
 ARG EXAMPLE=orders
 
-FROM rust:1.88 AS build
+FROM rust:1.100 AS build
 ARG EXAMPLE
 ARG FEATURES=gateway,postgres,tls
 WORKDIR /app

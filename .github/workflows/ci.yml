@@ -73,8 +73,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/setup
-      - run: rustup toolchain install 1.88 --profile minimal
-      - run: cargo +1.88 check --locked --package distributed-actor --examples --all-features --features actor-testkit/stores
+      - run: rustup toolchain install 1.100 --profile minimal
+      - run: cargo +1.100 check --locked --package distributed-actor --examples --all-features --features actor-testkit/stores
 
   features:
     runs-on: ubuntu-latest

@@ -93,7 +93,7 @@ impl SwimPacket {
                 Some(identity(who, about))
             })?,
         };
-        let mut data = postcard::to_allocvec(&header).ok()?;
+        let mut data = postcard::to_vec(&header).ok()?;
         let mut unknown = Vec::new();
         let mut members = Vec::with_capacity(self.updates.len());
         for Update { who, incarnation, state } in self.updates {
@@ -107,7 +107,7 @@ impl SwimPacket {
         if !members.is_empty() {
             data.extend_from_slice(&u16::try_from(members.len()).ok()?.to_be_bytes());
             for member in members {
-                data = postcard::to_extend(&member, data).ok()?;
+                postcard::to_extend(&member, &mut data).ok()?;
             }
         }
         Some(Full { data, unknown })
@@ -157,11 +157,14 @@ mod tests {
     /// Returns a packet as `foca` writes it.
     fn written(message: Message<Identity>, updates: &[Member<Identity>]) -> Vec<u8> {
         let header = Header { src: member(2), src_incarnation: 9, dst: Identity::unknown(member(1).node), message };
-        let mut data = postcard::to_allocvec(&header).unwrap();
+        let mut data = postcard::to_vec(&header).unwrap();
         if !updates.is_empty() {
             data.extend_from_slice(&(updates.len() as u16).to_be_bytes());
         }
-        updates.iter().fold(data, |data, update| postcard::to_extend(update, data).unwrap())
+        for update in updates {
+            postcard::to_extend(update, &mut data).unwrap();
+        }
+        data
     }
 
     #[test]
@@ -175,7 +178,7 @@ mod tests {
         ] {
             let data = written(message, &updates);
             let packet = SwimPacket::short(&data).unwrap();
-            let length = postcard::to_allocvec(&packet).unwrap().len();
+            let length = postcard::to_vec(&packet).unwrap().len();
             assert!(length < data.len() / 2, "{length} of {}", data.len());
             let known = |node| about(node, &[1, 2, 3, 4]);
             let full = packet.full(member(2).node, member(1).node, known).unwrap();

@@ -84,5 +84,5 @@ fn decoded<T: DeserializeOwned>(payload: &Bytes) -> Option<T> {
 
 fn encoded(kind: u8, content: &impl Serialize) -> Bytes {
     // Encoding cannot fail for these types.
-    postcard::to_extend(content, vec![kind]).map_or_else(|_| Bytes::from_static(&[0]), Bytes::from)
+    postcard::to_vec(&(kind, content)).map_or_else(|_| Bytes::from_static(&[0]), Bytes::from)
 }

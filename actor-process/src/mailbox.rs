@@ -118,7 +118,7 @@ impl<'de, T: 'static> Deserialize<'de> for Mailbox<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let name = String::deserialize(deserializer)?;
         let global = GlobalMailbox::named(&name).map_err(D::Error::custom)?;
-        if (global.message)() != TypeId::of::<T>() {
+        if global.message != TypeId::of::<T>() {
             return Err(D::Error::custom(format_args!("the mailbox `{name}` takes messages of another type")));
         }
         Ok(Self::global(global))
@@ -192,8 +192,8 @@ pub(crate) type Body = Box<dyn Any + Send>;
 #[doc(hidden)]
 pub struct GlobalMailbox {
     name: &'static str,
-    /// Returns the type of the messages. It is a function, because `TypeId::of` is not `const` in Rust 1.88.
-    message: fn() -> TypeId,
+    /// The type of the messages.
+    message: TypeId,
     pub(crate) encode: fn(&(dyn Any + Send)) -> Result<Bytes, CodecError>,
     pub(crate) decode: fn(Bytes, &DecodeContext) -> Result<Body, CodecError>,
     schema: fn() -> Schema,
@@ -208,7 +208,7 @@ impl GlobalMailbox {
         let schema = || <Postcard as Codec<T>>::schema(WITH_DEFAULTS);
         Self {
             name,
-            message: TypeId::of::<T>,
+            message: TypeId::of::<T>(),
             encode: encode::<T>,
             decode: decode::<T>,
             schema,

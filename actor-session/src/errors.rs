@@ -13,10 +13,10 @@ const LINK_LENGTH_MAX: usize = 512;
 
 /// Encodes an error. Its texts are clipped if it would be too long.
 pub(crate) fn encode(error: &SystemError) -> Vec<u8> {
-    match postcard::to_allocvec(error) {
+    match postcard::to_vec(error) {
         Ok(bytes) if bytes.len() <= ERROR_LENGTH_MAX => bytes,
         // Encoding an error cannot fail.
-        _ => postcard::to_allocvec(&clipped(error.clone())).unwrap_or_default(),
+        _ => postcard::to_vec(&clipped(error.clone())).unwrap_or_default(),
     }
 }
 

@@ -153,7 +153,7 @@ impl Shop {
         office.register("warehouse", &warehouse)?;
         let clerk = nodes[1].spawn(Clerk { warehouse: nodes[1].lookup(office.address(), "warehouse").await? });
         tokio::spawn(async move {
-            for item in 0.. {
+            for item in 0..u64::MAX {
                 let clerk = clerk.clone();
                 tokio::spawn(async move { clerk.restock(item).timeout(HOUR).await });
                 sleep(Duration::from_secs(2)).await;

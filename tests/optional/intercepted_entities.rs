@@ -276,7 +276,7 @@ async fn a_live_value_keeps_the_pause_of_a_rate_limit() {
     let rejections = Arc::new(AtomicU32::new(0));
     let left = rejections.clone();
     let limit = move |mut call: Intercepted| {
-        let is_rejected = left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok();
+        let is_rejected = left.try_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok();
         async move { if is_rejected { Err(Rejection::too_many(60 * SECOND)) } else { Ok(call.run().await) } }
     };
     let (server, wallet) = start(|builder| builder.intercept(limit)).await;

@@ -34,7 +34,7 @@ impl Balancer {
         let all = backends.clone();
         let open = connections.clone();
         let task = tokio::spawn(async move {
-            for number in 0.. {
+            for number in 0..usize::MAX {
                 let (mut client, _) = listener.accept().await.unwrap();
                 let all = all.lock().unwrap();
                 let backend = all[choose(number) % all.len()].clone();

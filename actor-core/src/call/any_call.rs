@@ -155,6 +155,7 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
         }
     }
 
+    #[allow(clippy::question_mark, reason = "its conversion would be compiled for each method")]
     fn decode(&mut self, decoder: &mut S::Decoder) -> Result<(), <S::Decoder as InvocationDecoder>::Error> {
         if const { M::INFO.is_local() } {
             not_encoded();

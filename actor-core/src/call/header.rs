@@ -210,7 +210,7 @@ impl Header {
         correct: impl FnOnce(&mut forms::Chain<'a>, &mut RareFields),
     ) -> Result<(), CodecError> {
         let mut rare = RareFields { trace, ..RareFields::default() };
-        let mut decoded = forms::decode_chain(chain, &mut rare).map_err(CodecError::new)?;
+        let mut decoded = forms::decode_chain(chain, &mut rare)?;
         correct(&mut decoded, &mut rare);
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
         self.parent = CallScope::from_chain(decoded, peer).or(self.parent.take());

@@ -103,7 +103,7 @@ impl References {
     /// Clears `flags`, and decides the fate if that is possible now.
     #[cold]
     fn decide_without(&self, flags: u64) -> Option<Fate> {
-        let before = self.0.fetch_update(AcqRel, Acquire, |bits| Some(decided(bits & !flags))).ok()?;
+        let before = self.0.try_update(AcqRel, Acquire, |bits| Some(decided(bits & !flags))).ok()?;
         let fate = fate_of(decided(before & !flags));
         if fate == fate_of(before) { None } else { Some(fate) }
     }

@@ -24,6 +24,9 @@ use crate::{
     system::{AnyEntry, SharedContext, any_result::BegunMethod},
 };
 
+/// The clone of a server for one call, or the text of a panic in `Clone`.
+pub(crate) type CloneAttempt<S> = Result<(Box<CellState<S>>, CloneTurn), PanicText>;
+
 /// The part of an actor that the mailbox guards. Only its holder may run methods.
 pub(crate) struct CellState<S: ActorSystem> {
     pub(crate) actor: Box<dyn AnyActor<S>>,
@@ -157,9 +160,8 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         false
     }
 
-    /// Returns a clone of the server for a call that has not been in the mailbox, if that may begin at once. The error is the text
-    /// of a panic in `Clone`.
-    fn try_clone(&self, _: &ActorCell<S>, _: LongRun) -> Option<Result<(Box<CellState<S>>, CloneTurn), PanicText>> {
+    /// Returns a clone of the server for a call that has not been in the mailbox, if that may begin at once.
+    fn try_clone(&self, _: &ActorCell<S>, _: LongRun) -> Option<CloneAttempt<S>> {
         None
     }
 

@@ -185,7 +185,7 @@ impl Errors {
 
 impl ErrorSum {
     /// Returns the sum for `key`, and adds an empty one if there is none.
-    fn within<'a>(sums: &'a mut ErrorSums, key: ErrorKey, is_own: bool) -> &'a mut Self {
+    fn within(sums: &mut ErrorSums, key: ErrorKey, is_own: bool) -> &mut Self {
         sums.entry(key).or_insert_with(|| Self { is_own, ..Self::default() })
     }
 }

@@ -57,7 +57,7 @@ impl Message {
     /// Returns the parent of the call that carries this message.
     pub(super) fn to_scope(&self) -> Option<CallScope> {
         // A message consists of bytes, strings and numbers, so encoding it cannot fail.
-        let bytes = postcard::to_extend(self, Vec::new()).unwrap_or_default();
+        let bytes = postcard::to_vec(self).unwrap_or_default();
         CallScope::from_links(vec![forms::stream_link(to_text(&bytes))], None)
     }
 

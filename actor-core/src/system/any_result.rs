@@ -56,8 +56,8 @@ impl<R: Reply<S::Requirement>, S: ActorSystem> AnyResult<S> for ResultSlot<R, S>
         }
     }
 
+    #[allow(clippy::question_mark, reason = "`?` and `map` would be compiled for each type")]
     fn decode(&mut self, is_value: bool, input: &mut Bytes, context: &DecodeContext) -> Result<(), CodecError> {
-        // Without `?` and `map`, which would be compiled for each type.
         self.0 = Some(match is_value {
             true => match R::decode_value(input, context) {
                 Ok(value) => Ok(value),

@@ -22,6 +22,7 @@ impl<A: ?Sized + Callable> SendActor for A {}
 ///
 /// The lifetime keeps the compiler from checking the supertrait where the bound is written. It stands here so that all
 /// impls of an actor have the same bounds: the compiler reuses a proof only among those.
+#[allow(clippy::extra_unused_lifetimes)]
 pub trait AssumedSend: for<'any> SendActor {}
 
 impl<A: ?Sized + Callable> AssumedSend for A {}

@@ -74,7 +74,7 @@ pub(super) fn writing<R>(write: impl FnOnce() -> R) -> (R, Option<Vec<u8>>) {
     let _outer = Outer::replace(&WRITTEN, Lineages::new());
     let result = write();
     let logs = WRITTEN.take().filter(|logs| logs.iter().any(|(_, lineage)| lineage.id != 0));
-    (result, logs.and_then(|logs| postcard::to_extend(&logs, Vec::new()).ok()))
+    (result, logs.and_then(|logs| postcard::to_vec(&logs).ok()))
 }
 
 /// Notes a log that was written as a plain list, with this many lines.

@@ -61,7 +61,7 @@ impl Journal {
     pub(crate) fn put(&mut self, part: Part, numbers: &[u64], value: &impl Serialize) {
         if let Some(changes) = &mut self.0 {
             // It consists of numbers, texts and collections of a known length, so encoding it cannot fail.
-            changes.insert(key(part, numbers), Some(postcard::to_allocvec(value).unwrap_or_default().into()));
+            changes.insert(key(part, numbers), Some(postcard::to_vec(value).unwrap_or_default().into()));
         }
     }
 

@@ -395,7 +395,7 @@ fn with_head(format: u8, fields: &impl Serialize, state: Option<&Record>, remind
     let mut bytes = Vec::with_capacity(512 + state.map_or(0, |state| state.bytes.len()));
     bytes.extend([HEAD, format]);
     // They consist of numbers, texts and collections of a known length, so encoding them cannot fail.
-    let mut bytes = postcard::to_extend(fields, bytes).unwrap_or_default();
+    let _ = postcard::to_extend(fields, &mut bytes);
     let Some(state) = state else { return Record::deleted(&bytes[1..], remind_at) };
     bytes.extend_from_slice(&state.bytes);
     Record { bytes: bytes.into(), version: state.version, remind_at }

@@ -88,7 +88,7 @@ impl<'a> Exported<'a> {
             let runs = self.entries.range(entry::run_key(number, 0)..entry::run_key(number, u64::MAX));
             let runs =
                 runs.filter_map(|(key, value)| entry::parse_run(key, value)).map(|((_, start), mark)| (start, mark));
-            let lineage = postcard::to_extend(&Lineage { id, first, runs: runs.collect() }, Vec::new());
+            let lineage = postcard::to_vec(&Lineage { id, first, runs: runs.collect() });
             notes.extend(lineage.ok().map(|lineage| (hash_of(&values), lineage)));
         }
         self.notes.borrow_mut().push(notes);

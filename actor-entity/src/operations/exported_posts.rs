@@ -166,7 +166,7 @@ impl Exported {
 
 fn encode(value: &impl Serialize) -> Json {
     // It consists of numbers, texts and collections of a known length, so encoding it cannot fail.
-    Json::Text(STANDARD.encode(postcard::to_allocvec(value).unwrap_or_default()))
+    Json::Text(STANDARD.encode(postcard::to_vec(value).unwrap_or_default()))
 }
 
 fn decode<T: DeserializeOwned>(json: &Json) -> Option<T> {

@@ -140,7 +140,8 @@ async fn the_status_follows_from_the_code_wherever_the_actor_lives() {
             ("follow", "Follow", 400, Code::OutOfRange),
         ] {
             let (status, text) = web.post(&format!("/shop/{method}"), "").await;
-            let is_in_stream = status == 200 && text.contains(&format!(r#""code":"{}""#, grpc.as_str().to_lowercase().replace('_', "-")));
+            let is_in_stream =
+                status == 200 && text.contains(&format!(r#""code":"{}""#, heck::AsKebabCase(grpc.name())));
             assert!(status == http || is_in_stream, "{method}: {status} {text}");
             let status = unary(web.0, &format!("shop.Shop/{rpc}"), &[]).await.unwrap_err();
             assert_eq!(Code::from_number(status.code().into()), grpc, "{method}: {status}");

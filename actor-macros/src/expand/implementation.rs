@@ -18,6 +18,8 @@ use super::{
 use crate::{editor, model::Implementation, tokens};
 
 pub(crate) fn expand(mut item: ItemImpl, implementation: &Implementation) -> TokenStream {
+    // The protocol decides which methods are `async`.
+    item.attrs.push(syn::parse_quote!(#[allow(clippy::unused_async_trait_impl)]));
     answer::adapt(&mut item, implementation);
     let condition = &implementation.condition;
     let allow = allow();

@@ -320,7 +320,7 @@ impl<'a> Frame<'a> {
                 });
                 if let Terminated::Failed(reason) = how {
                     // A reason contains only text and numbers, so encoding cannot fail.
-                    out.put(&postcard::to_allocvec(&**reason).unwrap_or_default());
+                    out.put(&postcard::to_vec(&**reason).unwrap_or_default());
                 }
             }
             Self::System(_) => out.put_u8(SYSTEM),
@@ -493,7 +493,7 @@ fn read_reason(reader: &mut Reader<'_>) -> Result<ExitReason, Malformed> {
     let bytes = at_most(ERROR_LENGTH_MAX, reader.rest(), "reason")?;
     match Postcard::read_own::<ExitReason>(bytes) {
         // Only the canonical encoding is valid, without trailing bytes.
-        Ok(reason) if postcard::to_allocvec(&reason).is_ok_and(|again| again == bytes) => Ok(reason),
+        Ok(reason) if postcard::to_vec(&reason).is_ok_and(|again| again == bytes) => Ok(reason),
         _ => Err(Malformed("reason")),
     }
 }

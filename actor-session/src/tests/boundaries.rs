@@ -37,7 +37,7 @@ fn announced_lengths_are_taken_up_to_the_limit_and_each_beyond_it_has_its_own_an
         let result = called.send(&Frame::Call { id: id(0, 0), request });
         assert_eq!(result, if total <= CHUNK { needless.clone() } else { Ok(()) }, "{total}");
         if total > MESSAGE {
-            let error = postcard::to_allocvec(&SystemError::MessageTooLarge { length: total, limit: MESSAGE }).unwrap();
+            let error = postcard::to_vec(&SystemError::MessageTooLarge { length: total, limit: MESSAGE }).unwrap();
             let sent = called.sent();
             assert_eq!(Frame::parse(&sent[0]), Ok(Frame::Error { id: id(0, 0), error: &error }));
             assert_eq!(called.session.stats().inbound_bytes, 0);

@@ -247,7 +247,7 @@ fn a_thousand_calls_whose_last_chunk_is_one_byte_arrive() {
 
 #[test]
 fn a_second_answer_of_any_kind_is_an_anomaly_and_changes_nothing() {
-    let error = postcard::to_allocvec(&SystemError::ShuttingDown).unwrap();
+    let error = postcard::to_vec(&SystemError::ShuttingDown).unwrap();
     let whole = |thrown| Frame::Reply { id: id(0, 0), thrown, total: None, payload: b"r" };
     let large = Frame::Reply { id: id(0, 0), thrown: false, total: Some(LONG), payload: &CHUNK };
     let answers = [whole(false), whole(true), large.clone(), Frame::Error { id: id(0, 0), error: &error }];

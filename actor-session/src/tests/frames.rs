@@ -15,7 +15,7 @@ use crate::{ChunkOf, CloseReason, Fault, Frame, FrameError, Request, Session, li
 /// Returns frames of each kind, with all their optional parts.
 pub(super) fn all_kinds() -> Vec<Frame<'static>> {
     let chunk: &'static [u8] = Box::leak(vec![1; 16 * 1024].into_boxed_slice());
-    let error: &'static [u8] = Box::leak(postcard::to_allocvec(&SystemError::ShuttingDown).unwrap().into_boxed_slice());
+    let error: &'static [u8] = Box::leak(postcard::to_vec(&SystemError::ShuttingDown).unwrap().into_boxed_slice());
     vec![
         define(0),
         Frame::Call { id: id(0, 0), request: request(b"arguments") },

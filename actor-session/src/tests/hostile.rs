@@ -124,7 +124,7 @@ fn a_call_longer_than_a_message_may_be_is_answered_and_the_connection_lives() {
 
 fn answer(slot: u16, error: &SystemError) -> Vec<u8> {
     let mut body = Vec::new();
-    let error = postcard::to_allocvec(error).unwrap();
+    let error = postcard::to_vec(error).unwrap();
     Frame::Error { id: id(slot, 0), error: &error }.encode(&mut body);
     body
 }
@@ -234,7 +234,7 @@ fn assert_anomaly(mut raw: Raw, frame: &Frame<'_>) {
 
 #[test]
 fn a_hundred_frames_that_make_no_sense_are_overlooked() {
-    let error = postcard::to_allocvec(&SystemError::ShuttingDown).unwrap();
+    let error = postcard::to_vec(&SystemError::ShuttingDown).unwrap();
     for frame in [
         Frame::Reply { id: id(0, 0), thrown: false, total: None, payload: b"reply" },
         Frame::Reply { id: id(u16::MAX, u16::MAX), thrown: true, total: Some(MIB), payload: &CHUNK },

@@ -147,6 +147,7 @@ fn calls_of_several_methods_that_wait_keep_their_own() {
 #[test]
 fn all_wakers_are_handed_over_behind_those_that_are_there() {
     struct Nobody;
+    #[allow(clippy::manual_noop_waker, reason = "the wakers have to differ")]
     impl Wake for Nobody {
         fn wake(self: std::sync::Arc<Self>) {}
     }

@@ -156,7 +156,7 @@ pub fn split_arguments(name: &str) -> (&str, &str) {
     (name, "")
 }
 
-/// Rust 1.88 writes `Cow<str>`, and later versions write `Cow<'_, str>`.
+/// Rust writes `Cow<'_, str>`. Names that a build of Rust 1.88 has stored say `Cow<str>`.
 pub(crate) fn without_lifetimes(name: &str) -> String {
     name.replace("<'_>", "").replace("'_, ", "").replace("'_ ", "")
 }

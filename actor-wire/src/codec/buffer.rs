@@ -490,7 +490,7 @@ mod tests {
                 let mut buffer = EncodeBuffer::new();
                 buffer.put_string(&strings.0);
                 buffer.put_string(&strings.1);
-                assert_eq!(buffer.into_bytes(), postcard::to_extend(&strings, Vec::new()).unwrap());
+                assert_eq!(buffer.into_bytes(), postcard::to_vec(&strings).unwrap());
             }
         }
     }

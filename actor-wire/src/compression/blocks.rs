@@ -118,9 +118,9 @@ fn join(plain_length: usize, blocks: &[Block<'_>]) -> Option<Bytes> {
         return None;
     }
     let mut payload = Vec::with_capacity(length + (blocks.len() + 1) * BLOCK_HEAD_MAX);
-    payload = postcard::to_extend(&plain_length, payload).ok()?;
+    postcard::to_extend(&plain_length, &mut payload).ok()?;
     for block in blocks {
-        payload = postcard::to_extend(&(block.plain_length, block.bytes.len()), payload).ok()?;
+        postcard::to_extend(&(block.plain_length, block.bytes.len()), &mut payload).ok()?;
         payload.extend_from_slice(&block.bytes);
     }
     if payload.len() <= length_max { Some(payload.into()) } else { None }

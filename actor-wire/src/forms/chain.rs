@@ -8,7 +8,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Credential, OnceId, RareFields};
+use crate::{CodecError, Credential, OnceId, RareFields};
 
 /// The key of the metadata in which the user of a call travels.
 pub const USER: &str = "user";
@@ -110,9 +110,13 @@ fn put_number(bytes: &mut Vec<u8>, mut number: u64) {
 /// # Errors
 /// If the bytes are no chain.
 #[allow(clippy::disallowed_methods, reason = "the links are not nested, and borrow their texts")]
-pub fn decode_chain<'a>(bytes: &'a [u8], rare: &mut RareFields) -> Result<Chain<'a>, postcard::Error> {
+pub fn decode_chain<'a>(bytes: &'a [u8], rare: &mut RareFields) -> Result<Chain<'a>, CodecError> {
     let (credential, links) = split_credential(bytes);
-    let mut links: Vec<(u64, &str, &str)> = if links.is_empty() { Vec::new() } else { postcard::from_bytes(links)? };
+    let mut links: Vec<(u64, &str, &str)> = if links.is_empty() {
+        Vec::new()
+    } else {
+        postcard::from_bytes(links).map_err(|_| CodecError::new("the chain of calls is damaged"))?
+    };
     rare.credential = credential.and_then(|secret| str::from_utf8(secret).ok()).map(Credential::new);
     let mut take_last = |wanted: &str| links.pop_if(|(_, _, method)| *method == wanted);
     rare.is_json = take_last(JSON).is_some();
@@ -236,7 +240,7 @@ mod tests {
             let text = "x".repeat(length);
             let call = link(u64::MAX >> (length % 64), text.clone(), text.clone());
             let chain = Chain { calls: vec![call.clone()], metadata: vec![(&text, &text)] };
-            let expected = postcard::to_extend(&vec![call, metadata_link(&text, &text)], Vec::new()).unwrap();
+            let expected = postcard::to_vec(&vec![call, metadata_link(&text, &text)]).unwrap();
             assert_eq!(encode_chain(Some(&chain), &RareFields::default(), false), expected);
         }
     }

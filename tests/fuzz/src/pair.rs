@@ -26,10 +26,8 @@ use bytes::{Bytes, BytesMut};
 pub fn pair(data: &[u8]) {
     let Some((how, steps)) = data.split_first() else { return };
     let mut world = World::new(*how);
-    for step in steps.chunks_exact(2).take(2000) {
-        if let &[what, how] = step {
-            world.step(what, how);
-        }
+    for &[what, how] in steps.as_chunks().0.iter().take(2000) {
+        world.step(what, how);
     }
     world.finish();
 }

@@ -33,7 +33,7 @@ impl Budget {
     }
 
     fn take(&self, length: u64) -> bool {
-        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(length)).is_ok()
+        self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(length)).is_ok()
     }
 
     fn give(&self, length: u64) {

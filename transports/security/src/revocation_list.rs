@@ -61,7 +61,7 @@ impl RevocationList {
     }
 
     fn parse(der: &[u8], parsed: CertRevocationList<'static>) -> der::Result<Self> {
-        let malformed = || Err(Tag::Sequence.value_error());
+        let malformed = || Err(Tag::Sequence.value_error().into());
         let [content, algorithm, signature] = fields(AnyRef::from_der(der)?)?[..] else { return malformed() };
         let [_version, _algorithm, _issuer, issued, ..] = fields(content)?[..] else { return malformed() };
         let issued = match issued.tag() {

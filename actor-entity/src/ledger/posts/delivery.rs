@@ -92,7 +92,7 @@ impl Delivery {
     pub fn shorten(&mut self, length: usize) {
         let mut sum = 0;
         let fits = |post: &&SentPost| {
-            sum += postcard::experimental::serialized_size(post).unwrap_or(0);
+            sum += postcard::serialized_size(post).unwrap_or(0);
             sum <= length
         };
         self.posts.truncate(self.posts.iter().take_while(fits).count().max(1));

@@ -129,7 +129,7 @@ fn with_ids<'a>(sender: &EntityId, ledger: &'a Ledger) -> impl Iterator<Item = (
     ledger.outbox.all().map(move |post @ (to, location, call, reply)| match location {
         PostLocation::Lane(number) | PostLocation::Replies(number, _) => (post_id(sender, number), post),
         PostLocation::Delayed(at, _) => {
-            let hash = stable_hash(&[&postcard::to_allocvec(&(at, to, call, reply)).unwrap_or_default()]);
+            let hash = stable_hash(&[&postcard::to_vec(&(at, to, call, reply)).unwrap_or_default()]);
             let count = counts.entry(hash).and_modify(|count| *count += 1).or_insert(1);
             (format!("delayed-{hash:016x}-{count}"), post)
         }

@@ -50,7 +50,7 @@ impl Signatures {
 
     /// Encodes all signatures for a record that has stored results, but no ledger.
     pub(crate) fn to_bytes(&self) -> Bytes {
-        postcard::to_allocvec(&self.all).unwrap_or_default().into()
+        postcard::to_vec(&self.all).unwrap_or_default().into()
     }
 
     /// Adds the signatures that `to_bytes` has encoded. Adds none if they cannot be read.

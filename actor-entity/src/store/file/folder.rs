@@ -15,14 +15,12 @@
 //! then removed.
 
 use std::{
-    fs::{self, File},
+    fs::{self, File, TryLockError},
     io::{self, ErrorKind, Write},
     path::{Path, PathBuf},
     thread,
     time::{Duration, Instant},
 };
-
-use fs4::fs_std::FileExt;
 
 use super::{
     disk::{at, create_private, damaged, ensure_private, optional, sync_folder},
@@ -60,7 +58,10 @@ impl Folder {
         }
         let lock = File::options().write(true).create(true).truncate(false).open(path.join("lock"))?;
         let end = Instant::now() + LOCK_PATIENCE;
-        while !FileExt::try_lock_exclusive(&lock)? {
+        while let Err(refusal) = lock.try_lock() {
+            if let TryLockError::Error(error) = refusal {
+                return Err(error);
+            }
             if Instant::now() >= end {
                 let why = "it is already open; clone the `FileStore` instead of opening the folder again";
                 return Err(io::Error::other(why));
@@ -269,6 +270,6 @@ fn sync_parent(parent: &Path) -> io::Result<()> {
 impl Drop for Folder {
     fn drop(&mut self) {
         // Closing is not enough: a child process that is just starting has a copy of the file, and so of the lock.
-        let _ = FileExt::unlock(&self.lock);
+        let _ = self.lock.unlock();
     }
 }

@@ -234,7 +234,7 @@ fn decode_block<'a>(fields: &mut Fields<'a>) -> Option<Cow<'a, [u8]>> {
         [0, 0] => Some(block.into()),
         // If the application uses fjall itself, with its default features. LZ4 shrinks by at most 255 times.
         [1, 0] if u32::from_le_bytes(*block.first_chunk()?) / 256 <= length => {
-            lz4_flex::decompress_size_prepended(block).ok().map(Cow::Owned)
+            lz4_flex::block::decompress_size_prepended(block).ok().map(Cow::Owned)
         }
         _ => None,
     }

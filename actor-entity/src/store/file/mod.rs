@@ -6,11 +6,10 @@
 //! | engine | falls short because |
 //! |---|---|
 //! | fjall 2 | it drops a write's error, cuts its journal at the first fault, and reads segments without their checksums |
-//! | fjall 3, redb 3 and later | they need a newer Rust than 1.88 |
 //! | redb 2 | reads skip the checksums, a damaged last commit may be rolled back, and after an I/O error it must be reopened |
 //! | SQLite | pages have no checksums, and a damaged write-ahead log is taken to end at the fault |
 //!
-//! The price is that all keys are in memory, and that opening reads the whole log.
+//! Later versions of fjall and redb have not been examined. The price of our own engine is that all keys are in memory, and that opening reads the whole log.
 
 mod compactor;
 mod disk;

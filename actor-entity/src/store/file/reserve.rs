@@ -2,7 +2,7 @@
 
 use std::fs::File;
 
-use fs4::fs_std::FileExt;
+use fs4::FileExt;
 
 /// The smallest piece that is worth asking for.
 const BLOCK_LENGTH: u64 = 4096;

@@ -70,7 +70,7 @@ impl<'a> Algorithm<'a> {
     /// Returns the hash function that the parameters of PSS name in their field 0. Without that field, it is SHA-1.
     fn hash_of_pss(&self) -> Option<ObjectIdentifier> {
         let mut fields = SliceReader::new(self.parameters?.value()).ok()?;
-        let field = ContextSpecific::decode_explicit(&mut fields, TagNumber::N0).ok()??;
+        let field = ContextSpecific::decode_explicit(&mut fields, TagNumber(0)).ok()??;
         Some(Self::read(field.value).ok()?.id)
     }
 }

@@ -69,7 +69,7 @@ pub(super) fn version_in(hash: &[u8]) -> RowVersion {
 pub(super) fn pairs_of(row: &Row) -> Result<Vec<(i64, i64)>, StoreError> {
     let words = column::<Option<&str>>(row, 0)?.unwrap_or_default().split_whitespace();
     let numbers = words.map(|word| word.parse().map_err(|_| damaged())).collect::<Result<Vec<i64>, _>>()?;
-    Ok(numbers.chunks_exact(2).map(|pair| (pair[0], pair[1])).collect())
+    Ok(numbers.as_chunks().0.iter().map(|&[first, second]| (first, second)).collect())
 }
 
 /// Returns the rows that a statement has reported in a bit set. In a pair `(word, bits)`, bit `n` stands for the row

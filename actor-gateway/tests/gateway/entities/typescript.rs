@@ -25,7 +25,7 @@ use crate::{
 /// Compiles files in `folder` with the strictest options.
 pub(super) async fn compile(folder: &Path, files: &[&str]) {
     std::fs::write(folder.join("package.json"), r#"{ "type": "module" }"#).unwrap();
-    let tsc = "--yes --package typescript@5 tsc --strict --noUnusedLocals --noUnusedParameters --noUncheckedIndexedAccess \
+    let tsc = "--yes --package typescript@7 tsc --strict --noUnusedLocals --noUnusedParameters --noUncheckedIndexedAccess \
                --exactOptionalPropertyTypes --noPropertyAccessFromIndexSignature --noImplicitReturns --noImplicitOverride \
                --noFallthroughCasesInSwitch --verbatimModuleSyntax --isolatedModules --erasableSyntaxOnly --declaration \
                --skipLibCheck --target es2022 --module nodenext";
@@ -73,7 +73,7 @@ async fn the_client_keeps_its_order_and_goes_on_or_reports_with_a_socket_and_wit
     for socket in [true, false] {
         let program =
             format!("await (await import('./teams.js')).check('http://{front}', 'http://{control}', {socket})");
-        let arguments = ["--experimental-websocket", "--input-type=module", "-e", &program];
+        let arguments = ["--input-type=module", "-e", &program];
         let printed =
             tokio::time::timeout(std::time::Duration::from_secs(180), run(&folder, "node", &arguments)).await.unwrap();
         assert_eq!(printed.as_deref(), Ok("all as expected\n"), "{socket}");

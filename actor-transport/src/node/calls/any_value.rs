@@ -26,8 +26,8 @@ impl<T> Decodable for Option<T>
 where
     Postcard: Codec<T>,
 {
+    #[allow(clippy::question_mark, reason = "`?` would be compiled for each type")]
     fn decode(&mut self, input: &mut Bytes, context: &DecodeContext) -> Result<(), CodecError> {
-        // Without `?`, which would be compiled for each type.
         match Postcard::decode(input, context) {
             Ok(value) => *self = Some(value),
             Err(error) => return Err(error),

@@ -192,7 +192,7 @@ pub(crate) trait Payload: Sized + Send + 'static {
 impl<T: Serialize + DeserializeOwned + Send + 'static> Payload for T {
     /// Writes plain postcard. The codec for users' values would compile three more decoders for each type.
     fn write(&self, body: &mut EncodeBuffer) -> Result<(), CodecError> {
-        body.put_slice(&postcard::to_allocvec(self).map_err(CodecError::new)?);
+        body.put_slice(&postcard::to_vec(self).map_err(CodecError::new)?);
         Ok(())
     }
 

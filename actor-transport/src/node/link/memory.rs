@@ -89,7 +89,7 @@ impl MemoryShare {
     /// Takes `bytes`. Returns `false`, and takes nothing, if the connection may not hold as much.
     pub(crate) fn take(&self, bytes: u64) -> bool {
         let held = self.held.load(Ordering::Relaxed).saturating_add(bytes);
-        let taken = self.memory.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |used| {
+        let taken = self.memory.used.try_update(Ordering::Relaxed, Ordering::Relaxed, |used| {
             let used = used.saturating_add(bytes);
             if self.allows(held, used) { Some(used) } else { None }
         });

@@ -234,5 +234,5 @@ fn times_are_structs_with_known_fields() {
 fn the_binary_form_of_a_socket_address_has_no_scope() {
     let address: SocketAddrV6 = "[fe80::1%3]:80".parse().unwrap();
     let parts = (address.ip().octets(), address.port());
-    assert_eq!(postcard::to_allocvec(&address), postcard::to_allocvec(&parts));
+    assert_eq!(postcard::to_vec(&address), postcard::to_vec(&parts));
 }

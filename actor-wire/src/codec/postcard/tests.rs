@@ -52,5 +52,5 @@ fn refusal<T: DeserializeOwned + 'static>(input: impl Into<Bytes>) -> String {
 }
 
 fn varint(value: u64) -> Vec<u8> {
-    ::postcard::to_allocvec(&value).unwrap()
+    ::postcard::to_vec(&value).unwrap()
 }

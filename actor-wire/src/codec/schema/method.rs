@@ -152,8 +152,8 @@ impl MethodTypes {
         }
         let with_defaults = false;
         let schema = context.scope(|| (self.describe)(with_defaults));
-        let results = postcard::to_allocvec(&(&schema.value, &schema.error)).unwrap_or_default();
-        let mut bytes = postcard::to_allocvec(&schema).unwrap_or_default();
+        let results = postcard::to_vec(&(&schema.value, &schema.error)).unwrap_or_default();
+        let mut bytes = postcard::to_vec(&schema).unwrap_or_default();
         let values = schema.parameters().map(|(_, value)| value).chain([&schema.value, &schema.error]);
         bytes.extend(values.filter_map(Schema::outline).flat_map(u64::to_le_bytes));
         let structure = hash_bytes(&bytes).max(1);
@@ -259,7 +259,7 @@ impl MethodSchema {
             value.append_notes();
         }
         // It consists of names and numbers, so encoding it cannot fail.
-        postcard::to_allocvec(&schema).unwrap_or_default()
+        postcard::to_vec(&schema).unwrap_or_default()
     }
 
     fn values_mut(&mut self) -> impl Iterator<Item = &mut Schema> {

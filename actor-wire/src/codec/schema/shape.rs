@@ -333,7 +333,7 @@ impl Schema {
             }
         }
         // They consist of names and numbers, so encoding them cannot fail.
-        postcard::to_allocvec(&(nodes, findings)).unwrap_or_default()
+        postcard::to_vec(&(nodes, findings)).unwrap_or_default()
     }
 
     /// Returns `true` if all values are written as nothing.

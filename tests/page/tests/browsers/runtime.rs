@@ -141,7 +141,7 @@ struct NodeJs(Child);
 impl NodeJs {
     fn start(host: &str) -> Self {
         let mut command = Command::new("node");
-        command.args(["--experimental-websocket", "--input-type=module", "--eval", SCRIPT]);
+        command.args(["--input-type=module", "--eval", SCRIPT]);
         command.env("SITE", format!("http://{host}")).stdin(Stdio::piped()).stdout(Stdio::piped());
         Self(command.kill_on_drop(true).spawn().unwrap())
     }

@@ -45,7 +45,7 @@ async fn a_typescript_program_works_with_its_released_client_and_with_a_new_one(
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("package.json"), r#"{ "type": "module" }"#).unwrap();
     let mut tsc =
-        String::from("--yes --package typescript@5 tsc --strict --skipLibCheck --target es2022 --module nodenext");
+        String::from("--yes --package typescript@7 tsc --strict --skipLibCheck --target es2022 --module nodenext");
     for (name, client) in &clients {
         let own = folder.path().join(name);
         fs::create_dir(&own).unwrap();

@@ -16,7 +16,7 @@ use distributed_actor::{
 };
 use serde::{Deserialize, Serialize};
 
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 
 #[derive(Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
 #[error("no such user")]
@@ -77,7 +77,7 @@ async fn calls_run_at_once_and_a_panic_fails_one_of_them() -> Result<(), AppErro
     let (panicked, found, missing) = tokio::join!(api.user(0, time), api.user(1, time), api.user(2, time));
     assert!(panicked.unwrap_err().to_string().contains("panicked"));
     assert_eq!((found?, missing), ("admin".into(), Err(CallError::Actor(NotFound))));
-    assert!(api.sorted(Vec::new()).await?.is_empty());
+    assert_eq!(api.sorted(Vec::new()).await?.len(), 0);
     Ok(())
 }
 
@@ -119,7 +119,7 @@ struct Console {
 impl Console {
     #[local]
     fn show(&mut self, line: &str) -> usize {
-        assert!(!line.is_empty());
+        assert_ne!(line, "");
         self.lines += 1;
         self.lines
     }

@@ -167,6 +167,7 @@ async fn a_generic_actor_has_the_methods_of_its_protocols_which_interleave_only_
 async fn a_type_that_is_no_actor_implements_a_protocol_like_any_trait() {
     struct Mock<'a>(&'a str);
 
+    #[allow(clippy::unused_async_trait_impl)]
     impl api::Reader for Mock<'_> {
         async fn read(&self, lead: &str) -> String {
             format!("{lead}{}", self.0)

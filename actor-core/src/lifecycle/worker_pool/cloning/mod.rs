@@ -20,13 +20,9 @@ use std::{
 use self::{parked::Parking, serving::ClonerActivity};
 use crate::{
     ActorRef, ActorSystem, ClonedServer, Context, DistributedActor, Local, MethodInfo, WeakLocal,
-    call::frame::PanicText,
     cell::{
-        ActorCell, ActorType, AnyActor, CellCore, CellState, Job, PendingMethod, StateOwner,
-        access::TypedActor,
-        clones::{CloneTurn, Clones},
-        implementation::has_exclusive_method,
-        mailbox::LongRun,
+        ActorCell, ActorType, AnyActor, CellCore, CellState, CloneAttempt, Job, PendingMethod, StateOwner,
+        access::TypedActor, clones::Clones, implementation::has_exclusive_method, mailbox::LongRun,
     },
     lifecycle::{
         hooks,
@@ -183,11 +179,7 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
         waiting
     }
 
-    fn try_clone(
-        &self,
-        cell: &ActorCell<S>,
-        run: LongRun,
-    ) -> Option<Result<(Box<CellState<S>>, CloneTurn), PanicText>> {
+    fn try_clone(&self, cell: &ActorCell<S>, run: LongRun) -> Option<CloneAttempt<S>> {
         let mut activity = self.take_activity(cell)?;
         let cloned = activity.try_clone(run);
         self.parking.park(activity);

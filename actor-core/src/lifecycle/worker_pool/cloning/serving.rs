@@ -22,9 +22,9 @@ use crate::{
     },
     catch_panic,
     cell::{
-        ActorCell, AnyActor, CellState, Envelope, Job, JobEnd,
+        ActorCell, AnyActor, CellState, CloneAttempt, Envelope, Job, JobEnd,
         cloned_call::ClonedCall,
-        clones::{CallKind, CloneTurn, Clones},
+        clones::{CallKind, Clones},
         input_calls::pause_if_unreferenced,
         mailbox::LongRun,
     },
@@ -299,7 +299,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
     }
 
     /// Lists a call that has not been in the mailbox, and returns its clone. Returns `None` if the call has to wait there.
-    pub(super) fn try_clone(&mut self, run: LongRun) -> Option<Result<(Box<CellState<S>>, CloneTurn), PanicText>> {
+    pub(super) fn try_clone(&mut self, run: LongRun) -> Option<CloneAttempt<S>> {
         if !self.is_free() {
             return None;
         }

@@ -25,7 +25,7 @@ fn a_few_bytes_do_not_keep_all_that_was_read_with_them() {
 fn a_vector_of_bytes_reads_and_writes_as_postcard_does() {
     let bytes = vec![9_u8; 300];
     let written = encode(&bytes);
-    assert_eq!(written, ::postcard::to_allocvec(&bytes).unwrap());
+    assert_eq!(written, ::postcard::to_vec(&bytes).unwrap());
     assert_eq!(decode::<Vec<u8>>(written).unwrap(), bytes);
 }
 
@@ -37,7 +37,7 @@ fn a_long_byte_string_is_chained_into_the_message_and_reads_as_postcard_wrote_it
     let segments = out.into_segments();
     assert_eq!(segments[0], varint(5000));
     assert_eq!(segments[1].as_ptr(), bytes.as_ptr());
-    assert_eq!(segments.concat(), ::postcard::to_allocvec(&bytes).unwrap());
+    assert_eq!(segments.concat(), ::postcard::to_vec(&bytes).unwrap());
 }
 
 #[test]

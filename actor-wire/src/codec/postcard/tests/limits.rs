@@ -279,7 +279,7 @@ struct Shared(AtomicUsize);
 
 impl DecodeMemory for Shared {
     fn take(&self, bytes: usize) -> bool {
-        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| free.checked_sub(bytes)).is_ok()
+        self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, |free| free.checked_sub(bytes)).is_ok()
     }
 
     fn give_back(&self, bytes: usize) {

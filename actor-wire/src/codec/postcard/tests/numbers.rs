@@ -11,7 +11,7 @@ fn decode_whole<T: Serialize + DeserializeOwned + 'static>(input: &mut Bytes) ->
 /// A list in a tuple has the same bytes, and takes the usual path.
 fn assert_as_in_a_tuple<N: Serialize + DeserializeOwned + Clone + 'static>(numbers: Vec<N>, garbage: &[u8]) {
     let bytes = encode(&numbers);
-    assert_eq!(bytes, ::postcard::to_allocvec(&numbers).unwrap());
+    assert_eq!(bytes, ::postcard::to_vec(&numbers).unwrap());
     assert_eq!(bytes, encode(&(numbers,)));
     for input in [[&bytes[..], garbage].concat(), bytes.split_last().unwrap().1.to_vec(), garbage.to_vec()] {
         let mut alone = Bytes::from(input.clone());

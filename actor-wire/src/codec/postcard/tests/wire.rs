@@ -14,7 +14,7 @@ use super::{zoo::zoo, *};
 #[allow(clippy::disallowed_methods, reason = "the crate is the reference")]
 fn assert_same<T: Serialize + DeserializeOwned + PartialEq + Debug + 'static>(value: T) {
     let ours = encode(&value);
-    let theirs = ::postcard::to_allocvec(&value).unwrap();
+    let theirs = ::postcard::to_vec(&value).unwrap();
     assert_eq!(ours, theirs);
     assert_eq!(decode::<T>(theirs).unwrap(), value);
     assert_eq!(::postcard::from_bytes::<T>(&ours).unwrap(), value);

@@ -108,7 +108,7 @@ fn random_changes_to_schemas_and_bytes_do_no_harm() {
     }
     let inner = Kind::B { x: "x".into(), y: Some(Box::new(Kind::A(2))) };
     let value = Old { kind: Kind::C(vec![Kind::A(1), inner]), list: vec![(1, "a".into())], number: -7 };
-    let schema = postcard::to_allocvec(&trace::<Old>(false)).unwrap();
+    let schema = postcard::to_vec(&trace::<Old>(false)).unwrap();
     let bytes = encode(&value).to_vec();
     let reader = trace::<New>(true);
     let mut seed = 1_u64;

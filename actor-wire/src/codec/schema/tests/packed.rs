@@ -64,7 +64,7 @@ fn json() -> impl Strategy<Value = Value> {
 fn many_rows_with_a_checked_key_take_little_more_than_without_names() {
     let rows = rows(70_000);
     let bytes = encode(&rows);
-    let compact = postcard::to_allocvec(&rows).unwrap();
+    let compact = postcard::to_vec(&rows).unwrap();
     assert!(bytes.len() < compact.len() * 3 / 2, "{} and {}", bytes.len(), compact.len());
     assert!(arrive(bytes, &Ok(None)) == Ok(rows));
 }
@@ -118,7 +118,7 @@ fn unpacking_takes_shared_memory_and_gives_it_back() {
     impl DecodeMemory for Memory {
         fn take(&self, bytes: usize) -> bool {
             let less = |left| Some(left - bytes as isize).filter(|left| *left >= 0);
-            self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less).is_ok()
+            self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, less).is_ok()
         }
 
         fn give_back(&self, bytes: usize) {
@@ -138,7 +138,7 @@ fn unpacking_takes_shared_memory_and_gives_it_back() {
     assert_eq!(read(packed.clone(), 1 << 20), read(plain.clone(), 1 << 20));
     assert_eq!(read(packed.clone(), plain.len() as isize / 2), (false, 0));
 
-    let endless = [&packed[..18], &postcard::to_allocvec(&usize::MAX).unwrap()].concat();
+    let endless = [&packed[..18], &postcard::to_vec(&usize::MAX).unwrap()].concat();
     assert!(arrive::<Value>(endless.into(), &Ok(None)).unwrap_err().contains("more memory"));
 }
 

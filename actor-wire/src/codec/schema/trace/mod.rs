@@ -108,7 +108,7 @@ fn outline(ty: UserType, first: &Tracer) -> Option<u64> {
     if as_lists.is_empty() {
         return None;
     }
-    let encoded = postcard::to_allocvec(&schema).unwrap_or_default();
+    let encoded = postcard::to_vec(&schema).unwrap_or_default();
     Some(hash_bytes(&encoded))
 }
 

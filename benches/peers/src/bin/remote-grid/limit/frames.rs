@@ -26,7 +26,7 @@ pub(super) fn frame(id: u32, encode: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
 }
 
 pub(super) fn compact(id: u32, value: &impl Serialize) -> Vec<u8> {
-    frame(id, |bytes| _ = postcard::to_io(value, bytes).unwrap())
+    frame(id, |bytes| postcard::to_extend(value, bytes).unwrap())
 }
 
 pub(super) struct Input {
