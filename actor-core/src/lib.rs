@@ -95,7 +95,6 @@ pub use self::{
         frame::in_method,
         header::{Header, Incoming},
         inherited::Inherited,
-        peer::PeerProcess,
         start_joins::StartJoins,
         wait_recording::{await_end, await_request},
         waits::Waits,

@@ -59,7 +59,6 @@ pub use self::{
             identity::PeerIdentity,
             peers::PeerInfo,
             refused::{RefusedConnection, RefusedReason},
-            transports::DefaultTransport,
             trust::named,
         },
         streams::{
@@ -70,7 +69,7 @@ pub use self::{
     transport::{
         Address, Connection, DialTarget, IntoAddress, IntoAddresses, Listener, MessageConnection, Proof, Receiver,
         Refusal, Sender, Transport, TransportError, connect_to_any, handshake_connection, message_connection,
-        stream_connection,
+        registry::DefaultTransport, stream_connection,
     },
 };
 
@@ -82,7 +81,7 @@ pub mod standalone {
 #[doc(hidden)]
 pub mod __private {
     pub use crate::node::connect::login::LoginAnswer;
-    pub use actor_core::PeerProcess;
+    pub use actor_wire::PeerProcess;
     pub use inventory;
 
     #[cfg(feature = "entities")]
@@ -93,7 +92,7 @@ pub mod __private {
     #[cfg(not(target_family = "wasm"))]
     pub use crate::transport::bound::BoundSocket;
     pub use crate::{
-        builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
+        builder::env::DiscoveryFromEnv,
         extensions::gateway::error_text::text_for_stranger,
         extensions::inspect::overload::overloaded_by_type,
         extensions::services::replicas::counts::{ReplicaCounts, replicas_by_name},
@@ -107,6 +106,7 @@ pub mod __private {
             messages::next_message,
             open_files::{FileUser, warn_of_few_files},
             opening::Opening,
+            registry::{TlsFiles, TlsFilesError, TransportFromEnv},
             stream::{Halves, stream_halves},
         },
     };

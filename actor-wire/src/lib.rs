@@ -36,6 +36,7 @@ mod error;
 mod exit;
 mod identity;
 mod once_id;
+mod peer_process;
 mod text_error;
 mod trace_parent;
 
@@ -96,6 +97,7 @@ pub use self::{
     lock::{lock, try_lock},
     method_info::{MethodParts, OF_PROTOCOLS, Registered, estimate_place},
     panics::{OnDrop, drop_safely},
+    peer_process::PeerProcess,
     rare_fields::{Credential, LocalOption, RareFields},
     reply::{NotResult, Probe},
     runtime::{IN_PAGE, Instant, now},

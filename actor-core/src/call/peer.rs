@@ -8,6 +8,8 @@ use std::{
     sync::Arc,
 };
 
+use actor_wire::PeerProcess;
+
 use crate::{DecodeContext, NodeId};
 
 /// The node that a call came from: see [`Context::peer`](crate::Context::peer).
@@ -33,16 +35,6 @@ struct Values {
 
 /// The context in which the references of a peer have to be decoded.
 struct ContextOfPeer(DecodeContext);
-
-/// The process at the other end of a Unix socket.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PeerProcess {
-    /// The id of its user, if that is known.
-    pub user: Option<u32>,
-    /// Its own id, if that is known.
-    pub id: Option<u32>,
-}
 
 impl Peer {
     /// Describes a node that has connected from `address`. `proven_name` is a name that the node has proved, not one

@@ -1,9 +1,11 @@
 //! Addresses of nodes.
 
-use std::{fmt, net::SocketAddr, str::FromStr};
+use std::{any::Any, fmt, net::SocketAddr, str::FromStr};
 
-use actor_core::SystemError;
-use actor_wire::input::{stray_characters, without_secrets};
+use actor_wire::{
+    SystemError,
+    input::{stray_characters, without_secrets},
+};
 
 use super::TransportError;
 
@@ -271,7 +273,7 @@ impl Address {
     }
 
     /// Returns the address for all nodes that can be reached through another node.
-    pub(crate) fn of_relay(relay: actor_core::NodeId) -> Option<Self> {
+    pub(crate) fn of_relay(relay: actor_wire::NodeId) -> Option<Self> {
         format!("relay://{relay}").parse().ok()
     }
 
@@ -286,7 +288,7 @@ impl Address {
     }
 
     /// Returns the relaying node of an address `relay://<id>`.
-    pub(crate) fn through(&self) -> Option<actor_core::NodeId> {
+    pub(crate) fn through(&self) -> Option<actor_wire::NodeId> {
         if self.scheme() == "relay" { self.rest().parse().ok() } else { None }
     }
 }
@@ -396,7 +398,7 @@ impl IntoAddress for String {
     }
 }
 
-/// Converts one address, or an array, slice or `Vec` of them, into a list. A [`Dial`](crate::Dial) takes the place of the whole list.
+/// Converts one address, or an array, slice or `Vec` of them, into a list. A `Dial` takes the place of the whole list.
 pub trait IntoAddresses {
     /// Converts `self` into addresses.
     ///
@@ -404,9 +406,9 @@ pub trait IntoAddresses {
     /// [`SystemError::BadAddress`] if a text is not a valid address.
     fn into_addresses(self) -> Result<Vec<Address>, SystemError>;
 
-    /// Returns the closure for which the address stands.
+    /// Returns `self` if it is more than its addresses, as a node's `Dial` is.
     #[doc(hidden)]
-    fn to_dial(&self) -> Option<crate::Dial> {
+    fn as_any(&self) -> Option<&dyn Any> {
         None
     }
 }

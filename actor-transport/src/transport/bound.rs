@@ -6,12 +6,12 @@ use std::os::windows::io::AsSocket;
 use std::os::{fd::AsFd as AsSocket, unix::net::UnixListener};
 use std::{io, net::TcpListener};
 
-use actor_core::SystemError;
+use actor_wire::SystemError;
 use socket2::{SockRef, Type};
 
 use super::{Address, TransportError};
 
-/// A socket that was given to [`listen_on`](crate::NodeBuilder::listen_on).
+/// A socket that was given to `NodeBuilder::listen_on`.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum BoundSocket {

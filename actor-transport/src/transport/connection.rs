@@ -1,7 +1,7 @@
 //! The connection of all built-in transports: two halves, which a handshake may have to produce first.
 
-use actor_core::{BoxFuture, PeerProcess};
 use actor_session::{ConnectionFacts, LoopbackPorts, SessionToken};
+use actor_wire::{BoxFuture, PeerProcess};
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
 

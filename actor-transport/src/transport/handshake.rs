@@ -1,6 +1,6 @@
 //! Connections that a handshake has to produce first, and what that handshake has proved.
 
-use actor_core::{BoxFuture, PeerProcess};
+use actor_wire::{BoxFuture, PeerProcess};
 use async_trait::async_trait;
 
 use super::{

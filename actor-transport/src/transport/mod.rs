@@ -14,6 +14,7 @@ pub(crate) mod open_files;
 pub(crate) mod opening;
 mod proof;
 mod refusal;
+pub(crate) mod registry;
 pub(crate) mod sockets;
 pub(crate) mod stream;
 
@@ -234,7 +235,7 @@ pub trait Connection: Send + 'static {
 
     /// Returns the process at the other end of a Unix socket.
     #[doc(hidden)]
-    fn process(&self) -> Option<actor_core::PeerProcess> {
+    fn process(&self) -> Option<actor_wire::PeerProcess> {
         None
     }
 

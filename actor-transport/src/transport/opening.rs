@@ -2,8 +2,9 @@
 
 use std::io;
 
+use actor_session::HandshakeError;
+
 use super::TransportError;
-use crate::protocol::HandshakeError;
 
 /// The first bytes that a client has sent.
 #[derive(Debug, Default)]

@@ -1,6 +1,6 @@
 //! Proofs of a peer's identity.
 
-use actor_core::NodeId;
+use actor_wire::NodeId;
 #[cfg(feature = "proofs")]
 use bytes::Bytes;
 

@@ -20,12 +20,10 @@ use crate::{
         trust::{TrustRule, named},
     },
     protocol::CLUSTER_NAME_LENGTH_MAX,
+    transport::registry::{TlsFiles, TlsFilesError, TransportFromEnv},
 };
 
-pub use self::{
-    hooks::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
-    variables::EnvError,
-};
+pub use self::{hooks::DiscoveryFromEnv, variables::EnvError};
 
 /// The built-in schemes that need certificates, and the features that provide them.
 const SECURE_SCHEMES: [(&str, &str); 3] = [("tls", "`tls`"), ("quic", "`quic`"), ("wss", "`tls` and `websocket`")];

@@ -9,7 +9,7 @@ use super::{
     role::{ExpectedType, Role, RoleKind},
     servers::{GivenServers, IntoServers},
 };
-use crate::{Address, IntoAddresses, Node, node::extension::Extension};
+use crate::{Address, Dial, IntoAddresses, Node, node::extension::Extension};
 
 impl Node {
     /// Returns a reference to whichever actor is registered under `name` at one of these addresses. Sends nothing.
@@ -141,7 +141,7 @@ impl Node {
         name: &str,
     ) -> Result<ActorRef<A>, SystemError> {
         // The node holds the closure weakly, so this variable keeps it until the role does.
-        let _closure = addresses.to_dial().map(|dial| dial.lend_to(&self.inner)).transpose()?;
+        let _closure = Dial::among(&addresses).map(|dial| dial.lend_to(&self.inner)).transpose()?;
         let addresses = addresses.into_addresses()?;
         self.refer_to(&|expected| self.share_role(kind, &addresses, name, expected))
     }

@@ -14,7 +14,7 @@ use super::{
     role::{ExpectedType, Role, RoleKind, SERVERS_MAX, with_mark},
 };
 use crate::{
-    Address, IntoAddress, IntoAddresses,
+    Address, Dial, IntoAddress, IntoAddresses,
     node::{Inner, extension::Extension},
 };
 
@@ -187,7 +187,7 @@ impl IntoServers for &Servers {
 }
 
 fn parse(addresses: impl IntoAddresses) -> Result<Vec<Address>, SystemError> {
-    if addresses.to_dial().is_some() {
+    if Dial::among(&addresses).is_some() {
         return Err(bad_list("`Servers` takes no `Dial`; give that to `replicas` itself".into()));
     }
     let addresses = addresses.into_addresses()?;

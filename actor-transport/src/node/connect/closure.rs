@@ -156,6 +156,11 @@ impl Dial {
         Self { silence_max: Some(time), ..self }
     }
 
+    /// Returns the `Dial` that was given in place of addresses, if there is one.
+    pub(crate) fn among(addresses: &impl IntoAddresses) -> Option<Self> {
+        addresses.as_any()?.downcast_ref().cloned()
+    }
+
     /// Registers the closure with a node, which may call it until the result is dropped. Clones of a `Dial` get the
     /// same result.
     pub(crate) fn lend_to(self, inner: &Inner) -> Result<Arc<Closure>, SystemError> {
@@ -222,8 +227,8 @@ impl IntoAddresses for Dial {
         Ok(vec![self.address])
     }
 
-    fn to_dial(&self) -> Option<Dial> {
-        Some(self.clone())
+    fn as_any(&self) -> Option<&dyn Any> {
+        Some(self)
     }
 }
 

@@ -2,7 +2,8 @@
 
 use std::{any::Any, sync::Arc};
 
-use actor_core::{MethodInfo, NodeId, PeerProcess, SystemError};
+use actor_core::{MethodInfo, NodeId, SystemError};
+use actor_wire::PeerProcess;
 
 use super::{network::network_of, trust::TrustRule};
 use crate::{

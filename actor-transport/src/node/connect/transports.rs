@@ -5,18 +5,9 @@ use std::{collections::HashMap, sync::Arc};
 use actor_core::SystemError;
 
 use crate::{
-    Address, Transport,
+    Address, DefaultTransport, Transport,
     transport::names::{covers, covers_host},
 };
-
-/// A transport that every node has by default.
-///
-/// A node's builder can replace it with another transport for the same scheme. Transport crates submit their default
-/// transport if the facade crate links them.
-#[derive(Debug)]
-pub struct DefaultTransport(pub fn() -> Arc<dyn Transport>);
-
-inventory::collect!(DefaultTransport);
 
 /// The transports of a node, by the schemes of their addresses.
 #[derive(Default)]
