@@ -8,4 +8,4 @@ pub use actor_entity::{
 };
 #[cfg(feature = "etcd")]
 pub use actor_entity::{EtcdOptions, EtcdStore};
-pub use actor_transport::{StoredEntities, TestContext, TestPost};
+pub use actor_node::{StoredEntities, TestContext, TestPost};

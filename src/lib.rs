@@ -154,12 +154,13 @@ pub use actor_entity::{Cursor, FileStore, Log, MemoryStore, Table};
 #[cfg(feature = "gateway")]
 pub use actor_gateway::{Gateway, GrpcService};
 #[cfg(feature = "compression")]
-pub use actor_transport::Compression;
+pub use actor_node::Compression;
 #[cfg(feature = "entities")]
-pub use actor_transport::Live;
+pub use actor_node::Live;
 #[cfg(not(target_family = "wasm"))]
-pub use actor_transport::TestContext;
-pub use actor_transport::{Address, Dial, Limits, Node, NodeBuilder, Publisher, Servers, SlowSubscriber, Streaming};
+pub use actor_node::TestContext;
+pub use actor_node::{Dial, Limits, Node, NodeBuilder, Publisher, Servers, SlowSubscriber, Streaming};
+pub use actor_transport::Address;
 #[cfg(all(feature = "pages", not(target_family = "wasm")))]
 pub use transport_websocket::{Login, Pages};
 
@@ -197,7 +198,7 @@ pub mod error;
 #[cfg(feature = "gateway")]
 pub mod gateway;
 /// What is wrong with a node: see [`Node::health`].
-pub use actor_transport::health;
+pub use actor_node::health;
 /// Code around calls: logs, logins, rate limits, and tokens that expire.
 ///
 /// Give an [`Interceptor`](crate::intercept::Interceptor) to a server with [`NodeBuilder::intercept`], or to a reference with
@@ -218,7 +219,7 @@ pub mod security;
 #[cfg(feature = "signal")]
 pub mod signal;
 /// What a node reports about itself: see [`Node::snapshot`].
-pub use actor_transport::snapshot;
+pub use actor_node::snapshot;
 /// Actors that need no node: for libraries, tests and programs with one process.
 ///
 /// [`spawn`](crate::standalone::spawn) works wherever `tokio::spawn` does, and returns an ordinary [`ActorRef`].
@@ -263,7 +264,7 @@ pub mod transport;
 #[doc(hidden)]
 pub mod __macro {
     pub use actor_core::__macro::*;
-    pub use actor_transport::Node as DefaultSystem;
+    pub use actor_node::Node as DefaultSystem;
 }
 
 #[cfg(feature = "memory")]
@@ -293,10 +294,10 @@ actor_transport::__private::inventory::submit! {
 
 #[cfg(feature = "cluster")]
 actor_transport::__private::inventory::submit! {
-    actor_transport::cluster::DefaultMembership(|| std::sync::Arc::new(cluster::Gossip::new()))
+    actor_node::cluster::DefaultMembership(|| std::sync::Arc::new(cluster::Gossip::new()))
 }
 
 #[cfg(feature = "cluster")]
 actor_transport::__private::inventory::submit! {
-    actor_transport::__private::DiscoveryFromEnv(|address| Ok(std::sync::Arc::new(cluster::DnsName::new(address)?)))
+    actor_node::__private::DiscoveryFromEnv(|address| Ok(std::sync::Arc::new(cluster::DnsName::new(address)?)))
 }

@@ -1,1 +1,1 @@
-pub use actor_transport::standalone::{spawn, spawn_with};
+pub use actor_node::standalone::{spawn, spawn_with};

@@ -39,4 +39,4 @@ pub use actor_core::{
 };
 #[cfg(feature = "protobuf")]
 pub use actor_core::{ProtoRef, Protobuf};
-pub use actor_transport::Foreign;
+pub use actor_node::Foreign;

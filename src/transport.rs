@@ -1,7 +1,7 @@
+pub use actor_node::{Accept, ConnectOver, Dial, IntoServers, PeerConnection, SessionStats};
 pub use actor_transport::{
-    Accept, Address, ConnectOver, Connection, Dial, DialTarget, IntoAddress, IntoAddresses, IntoServers, Listener,
-    MessageConnection, PeerConnection, Proof, Receiver, Refusal, Sender, SessionStats, Transport, TransportError,
-    connect_to_any, handshake_connection, message_connection, stream_connection,
+    Address, Connection, DialTarget, IntoAddress, IntoAddresses, Listener, MessageConnection, Proof, Receiver, Refusal,
+    Sender, Transport, TransportError, connect_to_any, handshake_connection, message_connection, stream_connection,
 };
 #[cfg(feature = "memory")]
 pub use transport_memory::MemoryTransport;

@@ -55,7 +55,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/setup
-      - run: cargo test --locked --no-fail-fast --package tests --package actor-session --package actor-transport --package actor-wire
+      - run: cargo test --locked --no-fail-fast --package tests --package actor-session --package actor-node --package actor-transport --package actor-wire
 
   docs: # like the steps docs
     runs-on: ubuntu-latest

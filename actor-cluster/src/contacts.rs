@@ -9,10 +9,8 @@ use std::{
 };
 
 use actor_core::{NodeId, OneLine, Pauses};
-use actor_transport::{
-    Address,
-    cluster::{Discovery, Host},
-};
+use actor_node::cluster::{Discovery, Host};
+use actor_transport::Address;
 use actor_wire::input::without_secrets;
 use tokio::{sync::mpsc, time::timeout};
 

@@ -3,7 +3,8 @@
 use std::fmt;
 
 use actor_core::{BoxFuture, SystemError};
-use actor_transport::{Address, IntoAddress, cluster::Discovery};
+use actor_node::cluster::Discovery;
+use actor_transport::{Address, IntoAddress};
 use actor_wire::input::without_secrets;
 
 /// Discovers members at all addresses of a domain name, as in `tcp://nodes.example:5301`.

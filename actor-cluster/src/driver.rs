@@ -11,10 +11,8 @@ use std::{
 };
 
 use actor_core::{NodeId, OneLine, SystemError};
-use actor_transport::{
-    Address,
-    cluster::{Host, Member, MemberState, News},
-};
+use actor_node::cluster::{Host, Member, MemberState, News};
+use actor_transport::Address;
 use actor_wire::now;
 use bytes::Bytes;
 use tokio::time::sleep_until;

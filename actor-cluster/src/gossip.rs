@@ -1,7 +1,7 @@
 //! The membership protocol that nodes use.
 
 use actor_core::{BoxFuture, SystemError};
-use actor_transport::cluster::{Host, Membership};
+use actor_node::cluster::{Host, Membership};
 
 use crate::{driver::Driver, times::Times};
 

@@ -36,7 +36,7 @@ pub struct Times {
     /// longer. The default is 3.9 s, the range `probe_period` to 10 min.
     pub suspicion: Duration,
     /// How long a member is suspected before it is shown as
-    /// [`Suspect`](actor_transport::cluster::MemberState::Suspect). The default is 2.5 s, the maximum `suspicion`.
+    /// [`Suspect`](actor_node::cluster::MemberState::Suspect). The default is 2.5 s, the maximum `suspicion`.
     pub shown_after: Duration,
     /// How much more patient a member becomes if it does not get to run in time itself: it adds `suspicion` up to this
     /// many times. The default is 8, the maximum 32, and 0 turns this off.

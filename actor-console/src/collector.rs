@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_core::{ActorSystem, NodeId, SystemError};
-use actor_transport::{
+use actor_node::{
     __private::{overloaded_by_type, replicas_by_name},
     Node,
     snapshot::{ActorSummary, Diagnosis, EntitySnapshot, GatewayReport, Histogram, NodeSnapshot, SnapshotRequest},

@@ -3,7 +3,7 @@
 use std::{io, net::SocketAddr};
 
 use actor_core::ActorSystem;
-use actor_transport::Node;
+use actor_node::Node;
 use actor_wire::input::trim;
 use tokio::{
     net::{TcpListener, ToSocketAddrs, lookup_host},

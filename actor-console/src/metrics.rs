@@ -5,7 +5,7 @@ use std::{
     fmt::{Display, Write},
 };
 
-use actor_transport::{
+use actor_node::{
     __private::ReplicaCounts,
     health::ProblemKind,
     snapshot::{
@@ -163,7 +163,7 @@ impl MetricsText {
 
 #[cfg(test)]
 mod tests {
-    use actor_transport::snapshot::DurationSnapshot;
+    use actor_node::snapshot::DurationSnapshot;
 
     use super::*;
 

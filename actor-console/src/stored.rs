@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actor_transport::Node;
+use actor_node::Node;
 use actor_wire::input::decode;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::{Method, Request, StatusCode, body::Incoming};

@@ -8,7 +8,7 @@ use std::{
 };
 
 use actor_core::{__json::JsonForms, BoxFuture, CallError, IncomingCall, MethodInfo, OnceId, Outcome, SystemError};
-use actor_transport::{Encoded, NamedActor, WrittenArguments};
+use actor_node::{Encoded, NamedActor, WrittenArguments};
 use axum::http::StatusCode;
 use bytes::Bytes;
 use futures_util::{Stream, future::Either, stream::BoxStream};

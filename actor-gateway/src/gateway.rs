@@ -8,7 +8,7 @@ use std::{
 };
 
 use actor_core::{ActorRef, ActorSystem, AnyRef, MethodInfo, MethodList};
-use actor_transport::Node;
+use actor_node::Node;
 use tokio::{
     net::{TcpListener, ToSocketAddrs},
     sync::watch,

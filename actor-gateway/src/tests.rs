@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use actor_core::{Codec, DecodeContext, Postcard};
-use actor_transport::Node;
+use actor_node::Node;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use actor_core::{ActorSystem, Bytes, DecodeContext};
-use actor_transport::Node;
+use actor_node::Node;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, ser::Error as _};
 
 use crate::mailbox::{Body, GlobalMailbox, Key};

@@ -6,7 +6,7 @@ use actor_core::{
     ActorId, ActorRef, ActorSystem, BoxFuture, CancelToken, Context, DeadLetter, Outcome, SystemError, Terminated,
     WeakRef, catch_panic, distributed_actor,
 };
-use actor_transport::Node;
+use actor_node::Node;
 use tokio::sync::oneshot;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::future::Future;
 
-use actor_transport::Node;
+use actor_node::Node;
 
 use crate::{
     handle::Handle,

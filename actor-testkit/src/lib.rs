@@ -39,7 +39,7 @@ mod shaky_store;
 pub mod stores;
 
 /// The protocol of a [`RawPeer`]: frames, hellos, and the rules that nodes follow.
-pub use actor_transport::protocol;
+pub use actor_node::protocol;
 
 #[cfg(feature = "stores")]
 pub use self::shaky_store::{ShakyStore, StoreLine};

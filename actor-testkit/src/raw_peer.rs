@@ -3,10 +3,10 @@
 use std::{collections::VecDeque, fmt, future::poll_fn};
 
 use actor_core::{ActorId, MethodInfo};
-use actor_transport::{
-    Address, Connection, Receiver, Sender, Transport, TransportError,
-    protocol::{Agreed, Frame, FrameError, Handshake, HandshakeError, HelloConfig, Progress, Reject, Request},
+use actor_node::protocol::{
+    Agreed, Frame, FrameError, Handshake, HandshakeError, HelloConfig, Progress, Reject, Request,
 };
+use actor_transport::{Address, Connection, Receiver, Sender, Transport, TransportError};
 use bytes::{Buf, Bytes, BytesMut};
 
 /// A peer whose every byte the test controls, to check how a node reacts to violations of the protocol.

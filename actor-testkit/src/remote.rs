@@ -6,7 +6,8 @@ use std::sync::{
 };
 
 use actor_core::{ActorRef, ActorSystem, BoxFuture, DistributedActor};
-use actor_transport::{Address, Connection, Listener, Node, NodeBuilder, Transport, TransportError};
+use actor_node::{Node, NodeBuilder};
+use actor_transport::{Address, Connection, Listener, Transport, TransportError};
 use actor_wire::lock;
 use async_trait::async_trait;
 use tokio::{runtime, sync::oneshot};

@@ -1,113 +1,59 @@
-//! Networking for distributed actors: the [`Transport`] traits, the session protocol, and [`Node`], the actor system
-//! built on both.
+//! What a transport of distributed-actor implements: addresses, and connections that carry bytes in order.
 //!
-//! Users depend on the facade crate, `distributed-actor`, which re-exports what they need. To write a transport, start
-//! at [`Transport`].
+//! Users depend on the facade crate, `distributed-actor`, which re-exports these items in its module `transport`. To
+//! write a transport, start at [`Transport`].
 
-#![cfg_attr(docsrs, feature(doc_cfg))]
-
-mod builder;
-
-#[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page joins no cluster"))]
-mod extensions;
-pub mod health;
-
-#[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "entities alone use some of what it offers"))]
-mod node;
-
-pub mod snapshot;
-mod transport;
-mod waiting;
-mod weak_table;
-
-#[doc(inline)]
-pub use actor_session::{
-    self as protocol, SessionStats,
-    limits::{Limits, LimitsError},
-};
-#[cfg(feature = "compression")]
-#[doc(inline)]
-pub use actor_wire::compression::Compression;
-
+mod address;
 #[cfg(not(target_family = "wasm"))]
-pub use self::builder::test_context::TestContext;
-#[cfg(feature = "entities")]
-pub use self::builder::test_post::TestPost;
-#[cfg(feature = "entities")]
-pub use self::extensions::entities::{live::values::Live, stored::StoredEntities};
-#[cfg(feature = "proofs")]
-pub use self::transport::PeerCertificate;
+mod bound;
+#[cfg(target_family = "wasm")]
+mod browser;
+mod connection;
+mod error;
+mod handshake;
+mod messages;
+mod names;
+mod open_files;
+mod opening;
+mod proof;
+mod refusal;
+mod registry;
+mod sockets;
+mod stream;
+mod traits;
+
 pub use self::{
-    builder::{NodeBuilder, env::EnvError},
-    extensions::{
-        cluster,
-        foreign::table::{Foreign, ForeignCall},
-        gateway::named_actor::NamedActor,
-        services::servers::{IntoServers, Servers},
-    },
-    node::{
-        Node,
-        calls::{
-            admission::Admission,
-            encoded::{Encoded, EncodedItems, WrittenArguments},
-            error_policy::ErrorPolicy,
-            here::EncodedCall,
-        },
-        connect::{
-            closure::Dial,
-            given::{Accept, ConnectOver, PeerConnection},
-            identity::PeerIdentity,
-            peers::PeerInfo,
-            refused::{RefusedConnection, RefusedReason},
-            trust::named,
-        },
-        streams::{
-            publisher::{Publisher, SlowSubscriber},
-            streaming::Streaming,
-        },
-    },
-    transport::{
-        Address, Connection, DialTarget, IntoAddress, IntoAddresses, Listener, MessageConnection, Proof, Receiver,
-        Refusal, Sender, Transport, TransportError, connect_to_any, handshake_connection, message_connection,
-        registry::DefaultTransport, stream_connection,
-    },
+    address::{Address, IntoAddress, IntoAddresses},
+    connection::stream_connection,
+    error::TransportError,
+    handshake::handshake_connection,
+    messages::{MessageConnection, message_connection},
+    proof::{PeerCertificate, Proof},
+    refusal::Refusal,
+    registry::DefaultTransport,
+    sockets::DialTarget,
+    traits::{Connection, Listener, Receiver, Sender, Transport, connect_to_any},
 };
 
-/// Actors that need no node.
-pub mod standalone {
-    pub use crate::builder::standalone::{spawn, spawn_with};
-}
-
+/// Items for the node and the built-in transports. Do not use them directly.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::node::connect::login::LoginAnswer;
+    pub use actor_session::LoopbackPorts;
     pub use actor_wire::PeerProcess;
     pub use inventory;
 
-    #[cfg(feature = "entities")]
-    pub use actor_entity::CursorError;
-
-    #[cfg(feature = "entities")]
-    pub use crate::extensions::entities::live::shared::{LiveRequest, LiveSubscription, LiveValue};
     #[cfg(not(target_family = "wasm"))]
-    pub use crate::transport::bound::BoundSocket;
+    pub use crate::bound::BoundSocket;
+    #[cfg(target_family = "wasm")]
+    pub use crate::browser::BrowserTransport;
     pub use crate::{
-        builder::env::DiscoveryFromEnv,
-        extensions::gateway::error_text::text_for_stranger,
-        extensions::inspect::overload::overloaded_by_type,
-        extensions::services::replicas::counts::{ReplicaCounts, replicas_by_name},
-        node::calls::{
-            encoded::{ErrorJudge, ErrorReport},
-            json::{GatewayForms, decode_base64},
-        },
-        node::intercept::{entry::LetIn, names::NameSource},
-        transport::{
-            connection::{Carries, Proven, TlsProxy},
-            messages::next_message,
-            open_files::{FileUser, warn_of_few_files},
-            opening::Opening,
-            registry::{TlsFiles, TlsFilesError, TransportFromEnv},
-            stream::{Halves, stream_halves},
-        },
+        connection::{Carries, Proven, TlsProxy},
+        messages::next_message,
+        names::{covers, covers_host},
+        open_files::{FileUser, warn_of_few_files},
+        opening::Opening,
+        registry::{TlsFiles, TlsFilesError, TransportFromEnv},
+        sockets::{HEAD_START, IsExpected, first_success},
+        stream::{Halves, stream_halves},
     };
 }

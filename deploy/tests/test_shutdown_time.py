@@ -21,8 +21,8 @@ def number(file, pattern):
 
 
 def shutdown_time():
-    limits, steps = durations("actor-session/src/limits.rs"), durations("actor-transport/src/node/shutdown.rs")
-    steps |= durations("actor-transport/src/node/link/leaving.rs")
+    limits, steps = durations("actor-session/src/limits.rs"), durations("actor-node/src/node/shutdown.rs")
+    steps |= durations("actor-node/src/node/link/leaving.rs")
     steps |= durations("actor-core/src/lifecycle/shutdown.rs")
     counts = {"SAVE_TIME_MIN": 1, "LAST_MESSAGES_TIME_MIN": 1, "HOOK_MARGIN": 2, "DRAIN_POLL": 2, "RECEIPT_POLL": 1}
     # Relayed connections end before the others. The wait for quiet peers is a part of the drain time.
@@ -32,7 +32,7 @@ def shutdown_time():
     steps["END_TIME_MAX"] = max(steps["END_TIME_MAX"], steps.pop("ROUND_TRIP_MAX"))
     return math.ceil(
         durations("actor-gateway/src/server/shared.rs")["DRAIN_TIME_MAX"]
-        + durations("actor-transport/src/extensions/cluster/state.rs")["LEAVE_TIME_MAX"]
+        + durations("actor-node/src/extensions/cluster/state.rs")["LEAVE_TIME_MAX"]
         + limits["drain_time_max"]
         + 2 * limits["hook_time_max"]
         # This fails for a new constant, until it is counted above.
@@ -63,7 +63,7 @@ class ShutdownTime(unittest.TestCase):
         self.assertEqual(number("docs/deployment.md", r"`preStop` pause of (\d+) s"), pause)
 
     def test_clients_have_time_to_find_a_new_replica_before_an_old_one_shuts_down(self):
-        interval = durations("actor-transport/src/extensions/services/replicas/directory.rs")["RESOLVE_INTERVAL"]
+        interval = durations("actor-node/src/extensions/services/replicas/directory.rs")["RESOLVE_INTERVAL"]
         cached = number("deploy/catalog.yaml", r"cache an answer for (\d+) s")
         self.assertEqual(number("deploy/catalog.yaml", r"clients ask every (\d+) s"), interval)
         self.assertGreater(number("deploy/catalog.yaml", r"minReadySeconds: (\d+)"), cached + interval)

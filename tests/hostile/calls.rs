@@ -2,12 +2,12 @@
 
 use std::collections::VecDeque;
 
+use actor_node::protocol::{CallId, ChunkOf, Frame, HelloConfig, Request};
 use actor_testkit::RawPeer;
-use actor_transport::protocol::{CallId, ChunkOf, Frame, HelloConfig, Request};
 use distributed_actor::{ActorId, ActorRef, Limits, Node, NodeId, SystemError};
 
-use crate::isolated::isolated;
 use crate::{
+    isolated::isolated,
     scene::{HANG, NUMBER, Scene, TEXT, Victim, method_info},
     support::{self, Worker},
 };

@@ -6,8 +6,8 @@ use crate::support;
 
 use std::{sync::Arc, time::Duration};
 
+use actor_node::protocol::{CallId, ChunkOf, Frame, HelloConfig, Request};
 use actor_testkit::{Heap, Network, RawPeer};
-use actor_transport::protocol::{CallId, ChunkOf, Frame, HelloConfig, Request};
 use distributed_actor::{
     ActorRef, CallError, Limits, Node, NodeId, SystemError, distributed_actor, system::MethodInfo,
     transport::MemoryTransport,

@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
+use actor_node::protocol::{CallId, Frame, HelloConfig};
 use actor_testkit::{Baseline, Heap, Invariants, RawPeer};
-use actor_transport::protocol::{CallId, Frame, HelloConfig};
 use distributed_actor::{
     ActorRef, Limits, Node, NodeBuilder, NodeId, Streaming, SystemError, distributed_actor, system::MethodInfo,
     transport::TcpTransport,

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use actor_node::protocol::{CallId, ChunkOf, Frame};
 use actor_testkit::RawPeer;
-use actor_transport::protocol::{CallId, ChunkOf, Frame};
 use tokio::time::sleep;
 
 use crate::besiege::{Target, besiege};

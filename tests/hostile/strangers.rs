@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use actor_transport::protocol::{Frame, Handshake, HelloConfig};
+use actor_node::protocol::{Frame, Handshake, HelloConfig};
 use distributed_actor::{ActorRef, Limits, Node, NodeId};
 use tokio::{io::AsyncWriteExt, net::TcpStream};
 
-use crate::isolated::isolated;
 use crate::{
+    isolated::isolated,
     scene::{NUMBER, Scene},
     support::{self, Worker},
 };

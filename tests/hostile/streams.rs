@@ -1,12 +1,12 @@
 //! Peers that send streams against the rules, or without an end.
 
+use actor_node::protocol::Frame;
 use actor_testkit::RawPeer;
-use actor_transport::protocol::Frame;
 use distributed_actor::Limits;
 use tokio::time::timeout;
 
-use crate::isolated::isolated;
 use crate::{
+    isolated::isolated,
     scene::{SUM, Scene},
     support,
 };

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use actor_transport::protocol::{CallId, Frame};
+use actor_node::protocol::{CallId, Frame};
 use distributed_actor::Limits;
 use tokio::time::{sleep, timeout};
 
-use crate::isolated::isolated;
 use crate::{
+    isolated::isolated,
     scene::{MADE, NUMBER, Scene, TEXT, varint},
     support,
 };
@@ -88,7 +88,7 @@ fn a_peer_that_announces_a_mebibyte_and_sends_ten_bytes_costs_what_it_sent() {
                 }
                 peer.send(&frame).await.unwrap();
                 let chunk = Frame::Chunk {
-                    of: actor_transport::protocol::ChunkOf::Call(CallId { slot: 0, generation: 0 }),
+                    of: actor_node::protocol::ChunkOf::Call(CallId { slot: 0, generation: 0 }),
                     payload: &[0; 16 * 1024],
                 };
                 let bytes = peer.encode(&chunk);

@@ -2,8 +2,8 @@
 
 use std::{thread::JoinHandle, time::Duration};
 
+use actor_node::protocol::{Frame, HelloConfig, Request};
 use actor_testkit::{__private::Patience, Heap, RawPeer};
-use actor_transport::protocol::{Frame, HelloConfig, Request};
 use distributed_actor::{
     ActorId, Limits, Node, NodeId,
     system::{Codec, EncodeBuffer, LinkSignal, MethodInfo, Postcard},
@@ -11,8 +11,7 @@ use distributed_actor::{
 };
 use tokio::runtime::Builder;
 
-use crate::isolated::isolated;
-use crate::{scene::Victim, support};
+use crate::{isolated::isolated, scene::Victim, support};
 
 const LINK: &str = "distributed_actor::Node::link";
 /// The node still has to read the megabytes that the sockets hold, which takes long on a busy machine.

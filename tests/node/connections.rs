@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 
+use actor_node::protocol::{Frame, Handshake, HelloConfig, Progress, Reject};
 use actor_testkit::{Network, RawPeer};
-use actor_transport::protocol::{Frame, Handshake, HelloConfig, Progress, Reject};
 use bytes::{Bytes, BytesMut};
 use distributed_actor::{
     ActorId, ActorRef, Limits, Node, NodeId, Outcome, SystemError,

@@ -14,8 +14,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use actor_node::protocol::{CallId, Frame, HelloConfig, Request};
 use actor_testkit::{Heap, RawPeer};
-use actor_transport::protocol::{CallId, Frame, HelloConfig, Request};
 use distributed_actor::{
     ActorId, ActorRef, Limits, Node, NodeBuilder, NodeId, distributed_actor, system::MethodInfo,
     transport::TcpTransport,

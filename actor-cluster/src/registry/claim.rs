@@ -1,7 +1,7 @@
 //! Claims of names, which belong to one actor each.
 
 use actor_core::{ActorId, ActorRef, Callable, SystemError};
-use actor_transport::Node;
+use actor_node::Node;
 
 use super::{handle::Registry, packet::Kind};
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use actor_core::{ActorId, ActorRef, Callable, StartJoins, SystemError, broadcast};
-use actor_transport::{Node, cluster::Member};
+use actor_node::{Node, cluster::Member};
 use tokio::sync::watch;
 
 use super::{

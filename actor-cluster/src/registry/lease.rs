@@ -12,7 +12,7 @@ use actor_core::{
     catch_panic,
 };
 use actor_entity::{Claim as StoreClaim, Claimed, EntityId, Epoch, StateStore, StoreError};
-use actor_transport::Node;
+use actor_node::Node;
 use actor_wire::now;
 use tokio::{
     sync::oneshot,

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use actor_core::NodeId;
-use actor_transport::cluster::{Member, Placement};
+use actor_node::cluster::{Member, Placement};
 
 use super::shared::Shared;
 

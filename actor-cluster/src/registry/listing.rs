@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_core::{ActorId, ActorRef, Callable};
-use actor_transport::{Node, cluster::Watched};
+use actor_node::{Node, cluster::Watched};
 use futures_core::Stream;
 
 use super::{handle::Registry, key::Key, watchers::Subscription};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_core::{ActorId, ActorRef, Callable};
-use actor_transport::Node;
+use actor_node::Node;
 
 use super::{
     handle::Registry,

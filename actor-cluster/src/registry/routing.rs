@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_core::ActorId;
-use actor_transport::cluster::{ClusterView, Member};
+use actor_node::cluster::{ClusterView, Member};
 
 use super::{directory::Directory, packet::Kind};
 

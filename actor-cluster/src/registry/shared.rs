@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_core::{ActorId, BoxFuture, NodeId, StartJoins};
-use actor_transport::__private::NameSource;
+use actor_node::__private::NameSource;
 use actor_wire::now;
 use tokio::sync::{Notify, watch};
 

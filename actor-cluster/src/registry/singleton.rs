@@ -8,7 +8,7 @@ use std::{
 };
 
 use actor_core::{ActorRef, DistributedActor, StopTime, Termination, catch_panic};
-use actor_transport::Node;
+use actor_node::Node;
 use actor_wire::now;
 use tokio::{
     sync::oneshot,

@@ -18,7 +18,7 @@ use std::{
 };
 
 use actor_core::{NodeId, Pauses};
-use actor_transport::cluster::MemberState;
+use actor_node::cluster::MemberState;
 use foca::{
     AccumulatingRuntime, Config, Foca, Member, NoCustomBroadcast, OwnedNotification, PeriodicParams, PostcardCodec,
     State, Timer,

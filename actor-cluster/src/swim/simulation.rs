@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_core::NodeId;
-use actor_transport::cluster::MemberState;
+use actor_node::cluster::MemberState;
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 
 use super::{PACKET_LENGTH, Swim};

@@ -6,7 +6,7 @@ use std::{
     io::{self, BufWriter, ErrorKind, Read, Write},
 };
 
-use actor_transport::Node;
+use actor_node::Node;
 use actor_wire::input::decode;
 
 /// A command about the entities of one type.

@@ -12,7 +12,8 @@ use std::{
 };
 
 use actor_core::{NodeId, SystemError};
-use actor_transport::{Address, Node, snapshot::SnapshotRequest};
+use actor_node::{Node, snapshot::SnapshotRequest};
+use actor_transport::Address;
 use tokio::{
     io::{AsyncBufReadExt, BufReader, stdin},
     time::timeout,

@@ -2,12 +2,13 @@
 
 use std::{collections::BTreeMap, env, error::Error, ffi::OsString};
 
-use actor_transport::{Node, NodeBuilder};
-// These crates register their transports for the certificates.
-use transport_quic as _;
+use actor_node::{Node, NodeBuilder};
 use transport_tcp::TcpTransport;
 use transport_tls as _;
 use transport_websocket::WebSocketTransport;
+
+// These crates register their transports for the certificates.
+use transport_quic as _;
 
 pub(super) const USAGE: &str = "usage: actor-console [options] <address of a node> [view] [text]
 

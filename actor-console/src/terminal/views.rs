@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use actor_core::OneLine;
-use actor_transport::snapshot::{ActorSummary, Diagnosis, Histogram, NodeSnapshot, Side, SupervisorSnapshot};
+use actor_node::snapshot::{ActorSummary, Diagnosis, Histogram, NodeSnapshot, Side, SupervisorSnapshot};
 use actor_wire::assumptions::type_names::without_modules;
 
 use super::table::Table;

@@ -120,7 +120,7 @@ pub(super) fn check_reply<R: Reply<S::Requirement>, S: ActorSystem>(
 
 fn has_stream(type_name: &'static str, schemas: &[Schema]) -> bool {
     // The name of the type is all that a requirement without schemas reveals.
-    let is_named = type_names::contains_item(type_name, "actor_transport", "Streaming");
+    let is_named = type_names::contains_item(type_name, "actor_node", "Streaming");
     is_named || schemas.iter().flat_map(|schema| schema.shapes()).any(|shape| matches!(shape, Shape::Follows(_)))
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actor_core::{ActorId, AnyRef};
-use actor_transport::Node;
+use actor_node::Node;
 use tonic::Code;
 
 use crate::catalog::failure::Failure;

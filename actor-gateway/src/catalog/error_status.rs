@@ -3,7 +3,7 @@
 use std::{any::Any, sync::Arc};
 
 use actor_core::{CallError, SystemError, catch_panic};
-use actor_transport::__private::text_for_stranger;
+use actor_node::__private::text_for_stranger;
 use actor_wire::returned_code;
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use tonic::Code;

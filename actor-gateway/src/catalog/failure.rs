@@ -3,7 +3,7 @@
 use std::{fmt::Display, time::Duration};
 
 use actor_core::{Outcome, SystemError};
-use actor_transport::{
+use actor_node::{
     __private::{ErrorReport, text_for_stranger},
     Encoded,
 };
@@ -289,7 +289,7 @@ impl Failure {
 /// Returns the code for a cursor from which a log cannot be followed. Between nodes, that error is only a text.
 #[cfg(feature = "entities")]
 fn name_of_cursor_error(error: &SystemError) -> Option<&'static str> {
-    use actor_transport::__private::CursorError;
+    use actor_node::__private::CursorError;
     let SystemError::BadArguments { why, .. } = error else { return None };
     let names = [(CursorError::Truncated, "log-truncated"), (CursorError::OtherLog, "other-log")];
     names.into_iter().find(|(known, _)| known.to_string() == **why).map(|(_, name)| name)

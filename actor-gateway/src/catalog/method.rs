@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actor_core::{MethodInfo, MethodSchema, Shape};
-use actor_transport::WrittenArguments;
+use actor_node::WrittenArguments;
 
 use crate::grpc::protobuf::{Fields, Invalid, Part, Reader, StraysIn, Type, TypeNode, check_strays, number};
 

@@ -13,7 +13,7 @@ use std::{
 };
 
 use actor_core::{ActorId, LogLimit, MethodInfo, catch_panic};
-use actor_transport::{NamedActor, Node};
+use actor_node::{NamedActor, Node};
 use prost_reflect::ServiceDescriptor;
 use tonic::Code;
 

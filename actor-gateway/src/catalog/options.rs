@@ -6,9 +6,7 @@ use actor_core::{
     __json::stable_hash, ActorSystem as _, CallScope, Header, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat,
     TraceParent,
 };
-#[cfg(feature = "entities")]
-use actor_transport::__private::LetIn;
-use actor_transport::NamedActor;
+use actor_node::NamedActor;
 use actor_wire::forms::USER;
 use axum::http::{Extensions, HeaderMap};
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
@@ -25,6 +23,9 @@ use crate::{
         user_calls::UserCall,
     },
 };
+
+#[cfg(feature = "entities")]
+use actor_node::__private::LetIn;
 
 /// The header of a reply to a request whose idempotency key has had no effect.
 pub(crate) const KEY_IGNORED: (&str, &str) = ("idempotency-status", "ignored");

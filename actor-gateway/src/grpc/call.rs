@@ -6,7 +6,7 @@ use std::{
 };
 
 use actor_core::{Outcome, SystemError};
-use actor_transport::{Encoded, EncodedItems};
+use actor_node::{Encoded, EncodedItems};
 use bytes::Bytes;
 use futures_util::{
     StreamExt as _,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use actor_core::{ActorId, DecodeContext, MethodInfo, MethodSchema, MethodTypes, Schema, Shape};
-use actor_transport::{NamedActor, Node};
+use actor_node::{NamedActor, Node};
 use actor_wire::assumptions::type_names;
 
 use crate::http::{

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actor_core::{__json::stable_hash, BoxFuture, CallError, Code, Place};
-use actor_transport::{
+use actor_node::{
     __private::{LiveRequest, LiveValue},
     Encoded, NamedActor,
 };

@@ -1,9 +1,9 @@
 //! Serves HTTP with JSON.
 
-use actor_core::DecodeContext;
 use std::{borrow::Cow, collections::BTreeSet, io::Read as _, pin::pin, sync::Arc};
 
-use actor_transport::{Encoded, EncodedItems, NamedActor};
+use actor_core::DecodeContext;
+use actor_node::{Encoded, EncodedItems, NamedActor};
 use axum::{
     body::{Body, Bytes, to_bytes},
     http::{HeaderMap, HeaderName, HeaderValue, Method as Verb, Request, Response, StatusCode, header, request::Parts},

@@ -8,7 +8,7 @@ use std::{
 };
 
 use actor_core::{BoxFuture, CallError, Outcome, RemoteCall, SystemError};
-use actor_transport::{Encoded, Foreign, ForeignCall};
+use actor_node::{Encoded, Foreign, ForeignCall};
 use axum::http::uri::PathAndQuery;
 use bytes::Bytes;
 use futures_util::stream;

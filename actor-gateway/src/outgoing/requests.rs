@@ -6,7 +6,7 @@ use std::{
 };
 
 use actor_core::SystemError;
-use actor_transport::EncodedItems;
+use actor_node::EncodedItems;
 use actor_wire::lock;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};

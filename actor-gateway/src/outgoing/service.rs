@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_core::{ActorRef, MethodList, SystemError};
-use actor_transport::Node;
+use actor_node::Node;
 use actor_wire::input::{trim, without_secrets};
 use axum::http::Uri;
 use prost_reflect::ServiceDescriptor;

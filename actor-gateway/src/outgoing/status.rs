@@ -3,7 +3,7 @@
 use std::{error::Error, sync::Arc, time::Duration};
 
 use actor_core::{CallError, Outcome, SystemError};
-use actor_transport::Encoded;
+use actor_node::Encoded;
 use actor_wire::{forms, input::without_secrets};
 use bytes::Bytes;
 use prost::Message as _;

@@ -13,7 +13,7 @@ use std::{
 };
 
 use actor_core::Outcome;
-use actor_transport::snapshot::Counted;
+use actor_node::snapshot::Counted;
 use actor_wire::lock;
 use axum::http::{StatusCode, header};
 use bytes::Bytes;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_core::AnyRef;
-use actor_transport::Node;
+use actor_node::Node;
 
 use crate::{
     GrpcContract,

@@ -3,7 +3,7 @@
 use std::{any::Any, net::SocketAddr, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, ActorSystem as _, LogLimit, SystemError, catch_panic};
-use actor_transport::{
+use actor_node::{
     __private::{ErrorJudge, NameSource},
     snapshot::GatewayCounters,
 };
@@ -22,7 +22,7 @@ pub(crate) const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// What all connections share.
 pub(crate) struct Shared {
-    pub(crate) node: actor_transport::Node,
+    pub(crate) node: actor_node::Node,
     pub(crate) catalog: Catalog,
     pub(crate) endpoints: Endpoints,
     pub(crate) settings: Settings,
@@ -43,7 +43,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(node: actor_transport::Node, settings: Settings, hook: Option<HookThreads>) -> Arc<Self> {
+    pub(crate) fn new(node: actor_node::Node, settings: Settings, hook: Option<HookThreads>) -> Arc<Self> {
         let requests = Arc::new(Semaphore::new(settings.requests_max));
         let streams = Arc::new(Semaphore::new(settings.streams_max()));
         let catalog = Catalog::new(node.clone(), &settings);

@@ -12,7 +12,7 @@ use std::{
 
 use actor_core::{ActorRef, Bytes, CallError, Outcome, SystemError, distributed_actor};
 use actor_gateway::{Gateway, GrpcService};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},

@@ -12,7 +12,7 @@ use std::{
 use actor_cluster::{Gossip, Registry};
 use actor_core::{ActorRef, Bytes, Context, SpawnOptions, distributed_actor};
 use actor_gateway::{Gateway, GatewayError, GrpcService};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use http_body_util::{BodyExt, Full};
 use hyper::{
     HeaderMap, Request, Response, StatusCode,

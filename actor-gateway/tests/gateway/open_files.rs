@@ -9,8 +9,8 @@ use std::{
 
 use actor_core::distributed_actor;
 use actor_gateway::Gateway;
+use actor_node::Node;
 use actor_testkit::in_own_process;
-use actor_transport::Node;
 use axum::body::Body;
 use hyper::{Request, Version};
 use tower::ServiceExt as _;

@@ -4,7 +4,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use actor_core::{ActorRef, Bytes, CallError, Context, Outcome, SystemError, Terminated, distributed_actor};
 use actor_gateway::{Gateway, GrpcService};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use http_body_util::{BodyExt, Full};
 use hyper::{HeaderMap, Request, Response, body::Incoming, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};

@@ -4,7 +4,7 @@ use std::{io::Write as _, sync::Arc, time::Duration};
 
 use actor_core::{ActorRef, Bytes, Context, SystemError, distributed_actor};
 use actor_gateway::{ErrorStatus, Gateway, GatewayError};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::{StreamExt as _, stream};
 use http_body_util::{BodyExt as _, Full, StreamBody};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use actor_core::{Bytes, distributed_actor};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use serde::{Deserialize, Serialize};
 
 #[distributed_actor(crate = actor_core, system = Node)]

@@ -8,7 +8,7 @@ use actor_core::{
     __macro::{Interface, InterfaceOf},
     Callable, DecodeContext,
 };
-use actor_transport::Node;
+use actor_node::Node;
 use actor_wire::{InterfaceText, StoredState, input::trim};
 
 use self::breaks::breaks;

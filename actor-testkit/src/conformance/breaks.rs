@@ -4,7 +4,7 @@
 use std::{future::poll_fn, pin::Pin, task::Poll, time::Duration};
 
 use actor_core::{ActorRef, CallError, SystemError};
-use actor_transport::Node;
+use actor_node::Node;
 use tokio::time::{Instant, sleep};
 
 use super::{

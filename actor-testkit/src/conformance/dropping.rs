@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use actor_core::ActorRef;
-use actor_transport::Node;
+use actor_node::Node;
 
 use super::{
     ground::{Ground, sessions, until},

@@ -11,7 +11,8 @@ use std::{
 };
 
 use actor_core::{ActorRef, BoxFuture, Terminated};
-use actor_transport::{Address, Limits, Node, NodeBuilder, Transport};
+use actor_node::{Limits, Node, NodeBuilder};
+use actor_transport::{Address, Transport};
 use tokio::{
     runtime::{Builder, Handle},
     time::{Instant, sleep, sleep_until, timeout},

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_core::{CallError, SystemError};
-use actor_transport::{Limits, Node};
+use actor_node::{Limits, Node};
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},

@@ -85,7 +85,7 @@ pub async fn calls_of_two_nodes_do_not_mix_their_own_order(ground: &Ground) {
     let server = ground.node("server").await;
     let clients = [ground.node("client").await, ground.node("third").await];
     let local = server.spawn(Worker::new(ground.ledger()));
-    let mark = async |from: &actor_transport::Node, base: u64| {
+    let mark = async |from: &actor_node::Node, base: u64| {
         from.introduce(server.id(), server.addresses());
         let remote: ActorRef<Worker> = from.resolve(local.id()).unwrap();
         // No message waits for a reply, so those of both nodes are in flight together.

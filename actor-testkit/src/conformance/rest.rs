@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use actor_transport::Node;
+use actor_node::Node;
 use tokio::{runtime::Handle, task::JoinSet};
 
 use super::{

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{Bytes, SystemError};
-use actor_transport::Streaming;
+use actor_node::Streaming;
 use tokio::{task::JoinSet, time::timeout};
 
 use super::{

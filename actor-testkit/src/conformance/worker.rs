@@ -9,7 +9,7 @@ use std::{
 };
 
 use actor_core::{ActorRef, Bytes, Context, distributed_actor};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 

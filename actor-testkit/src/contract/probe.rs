@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use actor_core::{ActorRef, ActorSystem, Context, distributed_actor, spawn};
-use actor_transport::Streaming;
+use actor_node::Streaming;
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::{Notify, oneshot},

@@ -11,7 +11,7 @@ use std::{
 };
 
 use actor_core::SystemError;
-use actor_transport::{Publisher, Streaming};
+use actor_node::{Publisher, Streaming};
 use futures_core::Stream;
 use tokio::{sync::oneshot, time::sleep};
 

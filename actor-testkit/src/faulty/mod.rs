@@ -21,7 +21,7 @@ use self::{
 ///
 /// ```
 /// use actor_testkit::{Fault, Faulty, Way};
-/// use actor_transport::Node;
+/// use actor_node::Node;
 /// use transport_memory::MemoryTransport;
 ///
 /// # #[tokio::main(flavor = "current_thread")]

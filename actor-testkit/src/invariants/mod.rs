@@ -7,9 +7,10 @@ mod log_lines;
 mod panics;
 mod violation;
 
-use actor_transport::Node;
+use actor_node::Node;
 
 use self::baseline::settled;
+
 pub use self::{
     alone::{alone, alone_in_virtual_time},
     baseline::{Baseline, NotAtRest},
@@ -41,7 +42,7 @@ const LINES_PER_SECOND_MAX: usize = 10;
 /// ```
 /// use actor_core::{ActorRef, distributed_actor};
 /// use actor_testkit::{Invariants, Ledger, Network};
-/// use actor_transport::Node;
+/// use actor_node::Node;
 /// use std::time::Duration;
 ///
 /// struct Counter { ledger: Ledger }

@@ -2,7 +2,7 @@
 
 use std::{task::Waker, time::Duration};
 
-use actor_transport::{Node, NodeBuilder};
+use actor_node::{Node, NodeBuilder};
 
 use super::{Network, NetworkState, freezer::Freezer, place};
 

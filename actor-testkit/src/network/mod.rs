@@ -19,10 +19,10 @@ use std::{
     time::Duration,
 };
 
-use actor_transport::{Address, Connection, Node};
+use actor_node::Node;
+use actor_transport::{Address, Connection};
 use tokio::sync::mpsc::UnboundedSender;
 
-pub(crate) use self::random::Random;
 use self::{
     cable::{Cable, Cables},
     freezer::Freezer,
@@ -30,6 +30,8 @@ use self::{
     scanner::Seen,
     watchers::{WatchedKind, Watchers},
 };
+
+pub(crate) use self::random::Random;
 pub use self::{
     watch::{Held, Probe},
     watchers::Received,

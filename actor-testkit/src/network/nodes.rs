@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{ActorSystem, NodeId};
-use actor_transport::{Address, Node, NodeBuilder};
+use actor_node::{Node, NodeBuilder};
+use actor_transport::Address;
 use actor_wire::lock;
 
 use super::{Network, freezer::Freezer, place, transport::SimulatedTransport};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use actor_transport::protocol::{Frame, Request};
+use actor_node::protocol::{Frame, Request};
 use actor_wire::compression::plain_length;
 
 /// The first bytes of a greeting (`docs/protocol.md`, section 3).
@@ -114,7 +114,7 @@ fn length_of(input: &[u8]) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use actor_transport::protocol::CallId;
+    use actor_node::protocol::CallId;
 
     use super::*;
 

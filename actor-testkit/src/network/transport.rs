@@ -8,9 +8,10 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
+use actor_node::Node;
 use actor_transport::{
     __private::{Carries, Halves, Proven},
-    Address, Connection, Listener, Node, Receiver, Sender, Transport, TransportError,
+    Address, Connection, Listener, Receiver, Sender, Transport, TransportError,
 };
 use actor_wire::wake;
 use async_trait::async_trait;

@@ -3,7 +3,7 @@
 use std::{future::poll_fn, task::Poll};
 
 use actor_core::{ActorRef, Callable};
-use actor_transport::Node;
+use actor_node::Node;
 
 use super::{
     Network, place,
@@ -18,7 +18,7 @@ impl Network {
     /// # use std::time::Duration;
     /// # use actor_core::{ActorRef, CallError, Outcome, distributed_actor};
     /// # use actor_testkit::Network;
-    /// # use actor_transport::Node;
+    /// # use actor_node::Node;
     /// # struct Counter(u64);
     /// # #[distributed_actor(crate = actor_core, system = Node)]
     /// # impl Counter {

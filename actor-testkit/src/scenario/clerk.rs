@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_core::{ActorId, ActorRef, Bytes, Context, distributed_actor};
-use actor_transport::Node;
+use actor_node::Node;
 
 use super::mail::Mail;
 use crate::Ledger;

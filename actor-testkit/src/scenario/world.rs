@@ -6,7 +6,7 @@ use std::{
 };
 
 use actor_core::{ActorId, ActorRef, Bytes};
-use actor_transport::{Limits, Node, NodeBuilder};
+use actor_node::{Limits, Node, NodeBuilder};
 use tokio::{
     runtime::Handle,
     time::{Instant, sleep},

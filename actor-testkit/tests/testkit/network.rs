@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use actor_core::{ActorRef, Bytes, CallError, Outcome, SystemError, Terminated, distributed_actor};
+use actor_node::{Limits, Node};
 use actor_testkit::{Network, poll_then_drop};
-use actor_transport::{Limits, Node};
 use tokio::time::{Instant, sleep, timeout};
 
 #[derive(Default)]

@@ -3,12 +3,12 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use actor_core::{MethodInfo, NodeId, distributed_actor};
-use actor_testkit::{RawPeer, RawPeerError};
-use actor_transport::{
-    Address, Limits, Node,
+use actor_node::{
+    Limits, Node,
     protocol::{CallId, Frame, HelloConfig, Reject},
-    stream_connection,
 };
+use actor_testkit::{RawPeer, RawPeerError};
+use actor_transport::{Address, stream_connection};
 use transport_memory::MemoryTransport;
 
 struct Adder;

@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, error::Error, fs, path::Path, time::Duration};
 
 use actor_core::{ActorId, Codec, EncodeBuffer, LinkSignal, NodeId, Outcome, Postcard, SystemError, Terminated};
-use actor_transport::{
+use actor_node::{
     Limits,
     protocol::{CallId, ChunkOf, Frame, Handshake, HelloConfig, Reject, Request},
     snapshot::{

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use actor_transport::{
+use actor_node::{
     Compression, Limits,
     protocol::{
         CallKey, Event, Handshake, HelloConfig, MethodKey, OutgoingCall, OutgoingItems, Progress, Reply, ReplyBody,

@@ -1,6 +1,6 @@
 //! One frame's body.
 
-use actor_transport::protocol::Frame;
+use actor_node::protocol::Frame;
 
 /// Checks that a parsed frame is written back as the same bytes: each frame has exactly one encoding.
 pub fn frame(data: &[u8]) {

@@ -1,7 +1,7 @@
 //! The bytes that arrive before a session, on either side.
 
 use actor_core::NodeId;
-use actor_transport::{
+use actor_node::{
     Limits,
     protocol::{Handshake, HelloConfig, Progress, Session},
 };

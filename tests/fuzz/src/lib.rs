@@ -19,7 +19,7 @@ mod value;
 use std::sync::OnceLock;
 
 use actor_core::DecodeContext;
-use actor_transport::Node;
+use actor_node::Node;
 use tokio::runtime::Runtime;
 
 pub use actor_cluster::__fuzz::receive as cluster;

@@ -8,11 +8,12 @@ use std::{
 };
 
 use actor_core::{ActorId, EncodeBuffer, MethodInfo, NodeId, SystemError, distributed_actor};
-use actor_transport::{
-    Limits, Node, Receiver, Sender, Transport,
+use actor_node::{
+    Limits, Node,
     protocol::{Event, Handshake, HelloConfig, MethodKey, OutgoingCall, Progress, Reply, Session},
     snapshot::SnapshotRequest,
 };
+use actor_transport::{Receiver, Sender, Transport};
 use bytes::BytesMut;
 use transport_memory::MemoryTransport;
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_core::{EncodeBuffer, NodeId, Outcome, SystemError, Terminated};
-use actor_transport::{
+use actor_node::{
     Limits,
     protocol::{
         Agreed, CallKey, CastKey, CloseReason, Event, Fault, Handshake, HelloConfig, InboundCall, InboundCastKey,

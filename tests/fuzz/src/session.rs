@@ -7,7 +7,7 @@ use std::{
 };
 
 use actor_core::{EncodeBuffer, NodeId, SystemError, Terminated};
-use actor_transport::{
+use actor_node::{
     Limits,
     protocol::{
         Agreed, CallKey, Event, Handshake, HelloConfig, InboundCastKey, InboundKey, MethodKey, OutgoingCall,
@@ -161,7 +161,7 @@ impl World {
         assert!(stats.inbound_bytes <= limits.inbound_bytes_max, "{stats:?}");
         assert!(stats.calls_in <= limits.calls_in_flight_max as usize, "{stats:?}");
         assert!(stats.anomalies <= limits.anomalies_max + 1, "{stats:?}");
-        self.session.close(&actor_transport::protocol::CloseReason::EndOfStream, NodeId::from_bits(2));
+        self.session.close(&actor_node::protocol::CloseReason::EndOfStream, NodeId::from_bits(2));
         for key in self.calls {
             assert!(self.session.poll_reply(key, Waker::noop()).is_ready());
         }

@@ -13,10 +13,11 @@ use actor_core::{
     ActorId, ActorRef, ActorSystem, CallScope, ChainLink, Codec, DecodeContext, DistributedActor, EncodeBuffer,
     InvocationEncoder, MethodSchema, NodeId, Postcard, SystemError, TraceParent, distributed_actor,
 };
-use actor_transport::{
-    Address, Limits, Node,
+use actor_node::{
+    Limits, Node,
     protocol::{Frame, MethodKey, OutgoingCall, Reply, Session},
 };
+use actor_transport::Address;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
@@ -142,7 +143,7 @@ fn fail_with(bytes: &[u8]) -> Result<SystemError, ()> {
     let call =
         OutgoingCall { instance: 1, method, deadline: now + timeout, timeout, overtime_ms: 0, trace: None, chain: &[] };
     let key = session.call(now, &call, EncodeBuffer::new()).map_err(|_| ())?;
-    let id = actor_transport::protocol::CallId { slot: 0, generation: 0 };
+    let id = actor_node::protocol::CallId { slot: 0, generation: 0 };
     session.receive(now, &mut framed(&Frame::Error { id, error: bytes })).map_err(|_| ())?;
     match session.poll_reply(key, Waker::noop()) {
         Poll::Ready(Err(error)) => Ok(error),
@@ -166,7 +167,7 @@ impl Callee {
 
     /// Replies to the call with an error, and returns its bytes from the frame that the session sends.
     fn answer(&mut self, error: SystemError) -> Vec<u8> {
-        use actor_transport::protocol::{CallId, Event, Request};
+        use actor_node::protocol::{CallId, Event, Request};
         let id = CallId { slot: 0, generation: 0 };
         let payload = &[];
         let request =

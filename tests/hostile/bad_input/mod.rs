@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_transport::protocol::{Handshake, HelloConfig, Reject};
+use actor_node::protocol::{Handshake, HelloConfig, Reject};
 use distributed_actor::{
     ActorId, ActorRef, Exit, ExitReason, Limits, Node, NodeId, SystemError, Terminated, distributed_actor,
     system::{Codec, EncodeBuffer, LinkSignal, Postcard},

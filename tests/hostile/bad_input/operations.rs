@@ -82,5 +82,5 @@ fn the_documentation_lists_every_operation_that_needs_permission() {
     assert!(in_code.remove("watch_readers"));
     assert!(in_code.contains("snapshot"));
     assert_eq!(operations(security, "| `"), in_code);
-    assert_eq!(operations(include_str!("../../../actor-transport/src/builder/mod.rs"), "| `"), in_code);
+    assert_eq!(operations(include_str!("../../../actor-node/src/builder/mod.rs"), "| `"), in_code);
 }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_transport::protocol::{
+use actor_node::protocol::{
     Agreed, CallKey, Event, Handshake, HelloConfig, MethodKey, OutgoingCall, Progress, Reject, Reply, ReplyBody,
     Session,
 };

@@ -6,7 +6,7 @@ use std::{
 };
 
 use actor_core::{Codec, Postcard};
-use actor_transport::protocol::{Event, Handshake, HelloConfig, Progress, Reply, Session};
+use actor_node::protocol::{Event, Handshake, HelloConfig, Progress, Reply, Session};
 use bytes::BytesMut;
 use distributed_actor::{
     ActorId, ActorRef, Group, Limits, Node, NodeId, SystemError, Terminated, system::EncodeBuffer,

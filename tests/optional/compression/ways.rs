@@ -5,8 +5,8 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering::SeqCst},
 };
 
+use actor_node::protocol::feature;
 use actor_testkit::Network;
-use actor_transport::protocol::feature;
 use axum::{body::Body, http::Request};
 use distributed_actor::{
     ActorRef, Bytes, Context, Gateway, MemoryStore, Node, NodeBuilder, Streaming, distributed_actor,

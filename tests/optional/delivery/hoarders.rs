@@ -1,7 +1,7 @@
 //! At the node's limit for unsent data, the connections go that hold much and read little.
 
+use actor_node::protocol::{CallId, Frame, HelloConfig};
 use actor_testkit::{Network, RawPeer};
-use actor_transport::protocol::{CallId, Frame, HelloConfig};
 use distributed_actor::{
     ActorRef, Limits, Node, NodeId, Outcome, SystemError, system::MethodInfo, transport::MemoryTransport,
 };

@@ -1,6 +1,6 @@
 //! Each part that takes certificates and keys.
 
-use actor_transport::Node;
+use actor_node::Node;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use distributed_actor::{
     Gateway,

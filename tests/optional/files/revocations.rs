@@ -1,6 +1,7 @@
 //! Revocation lists in any form and order.
 
-use actor_transport::{Node, Refusal, Transport, TransportError};
+use actor_node::Node;
+use actor_transport::{Refusal, Transport, TransportError};
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, CrlDistributionPoint,
     CrlIssuingDistributionPoint, DnType, IsCa, Issuer, KeyIdMethod, KeyPair, RevokedCertParams, date_time_ymd,

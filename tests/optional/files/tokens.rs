@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
+use actor_node::Node;
 use actor_testkit::{CapturedLog, in_own_process};
-use actor_transport::Node;
 use distributed_actor::{
     Console, Gateway,
     entities::{EtcdStore, PostgresStore},

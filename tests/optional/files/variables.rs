@@ -1,6 +1,6 @@
 //! Environment variables, as an env file leaves them.
 
-use actor_transport::Node;
+use actor_node::Node;
 use tempfile::TempDir;
 use transport_security::DevelopmentCa;
 use transport_tls::TlsTransport;

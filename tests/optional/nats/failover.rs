@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_core::{ActorRef, Bytes};
-use actor_transport::Node;
+use actor_node::Node;
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},

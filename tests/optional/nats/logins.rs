@@ -3,7 +3,7 @@
 use std::fs;
 
 use actor_core::{ActorRef, Bytes};
-use actor_transport::Node;
+use actor_node::Node;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use nkeys::KeyPair;
 use serde_json::{Value, json};

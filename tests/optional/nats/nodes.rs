@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use actor_cluster::Gossip;
 use actor_core::{ActorRef, Bytes, CallError, Outcome, SystemError, distributed_actor};
-use actor_transport::{Node, NodeBuilder};
+use actor_node::{Node, NodeBuilder};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpStream},

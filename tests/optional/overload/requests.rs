@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
+use actor_node::protocol::{Frame, HelloConfig};
 use actor_testkit::{Network, RawPeer, seeds};
-use actor_transport::protocol::{Frame, HelloConfig};
 use actor_wire::OnDrop;
 use distributed_actor::{
     ActorId, ActorRef, CallError, Context, Limits, MemoryStore, Node, NodeBuilder, NodeId, Outcome, SpawnOptions,

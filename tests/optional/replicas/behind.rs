@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actor_transport::__private::replicas_by_name;
+use actor_node::__private::replicas_by_name;
 use distributed_actor::{ActorRef, Limits, Node, Servers, SystemError};
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};

@@ -1,6 +1,6 @@
 //! What the log, the metrics and the errors say about servers that cannot be used.
 
-use actor_transport::__private::replicas_by_name;
+use actor_node::__private::replicas_by_name;
 use distributed_actor::{ActorRef, Node, SystemError, distributed_actor};
 use tokio::time::sleep;
 use tracing::Level;

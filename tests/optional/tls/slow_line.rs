@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use actor_core::{ActorRef, Bytes, distributed_actor};
-use actor_transport::{Node, stream_connection};
+use actor_node::Node;
+use actor_transport::stream_connection;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, duplex, split},
     time::{Instant, sleep},

@@ -10,7 +10,8 @@ use std::{
     time::Duration,
 };
 
-use actor_transport::{Address, Limits, Listener, Node, Refusal, RefusedReason, Transport, TransportError};
+use actor_node::{Limits, Node, RefusedReason};
+use actor_transport::{Address, Listener, Refusal, Transport, TransportError};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpSocket, TcpStream},

@@ -4,7 +4,8 @@
 use std::sync::{Arc, Mutex};
 
 use actor_core::{ActorRef, distributed_actor};
-use actor_transport::{Address, Node, NodeBuilder};
+use actor_node::{Node, NodeBuilder};
+use actor_transport::Address;
 use tempfile::TempDir;
 use transport_tcp::TcpTransport;
 use transport_unix::UnixTransport;

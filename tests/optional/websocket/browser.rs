@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use actor_transport::{Address, Node};
+use actor_node::Node;
+use actor_transport::Address;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,

@@ -1,6 +1,6 @@
 //! An attack over WebSocket, which another client must not notice.
 
-use actor_transport::protocol::{Handshake, HelloConfig};
+use actor_node::protocol::{Handshake, HelloConfig};
 use distributed_actor::{Limits, Node, transport::WebSocketTransport};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

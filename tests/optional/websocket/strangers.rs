@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use actor_core::SystemError;
-use actor_transport::{Limits, Node};
+use actor_node::{Limits, Node};
 use futures_util::{SinkExt, StreamExt};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

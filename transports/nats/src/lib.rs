@@ -5,7 +5,7 @@
 //! retires or fails, the node goes on over another one of its cluster.
 //!
 //! ```no_run
-//! # use actor_transport::Node;
+//! # use actor_node::Node;
 //! # use transport_nats::{Identity, NatsTransport, Tls, Trust};
 //! # async fn start() -> Result<(), Box<dyn std::error::Error>> {
 //! // The certificate contains the subject `node0.orders`.

@@ -4,7 +4,7 @@
 //! messages and small calls use separate streams, so that a lost packet of one does not delay the other.
 //!
 //! ```no_run
-//! # use actor_transport::Node;
+//! # use actor_node::Node;
 //! # use transport_quic::{Identity, QuicTransport, Tls, Trust};
 //! # async fn start() -> Result<(), Box<dyn std::error::Error>> {
 //! let identity = Identity::from_pem_files("node0.pem", "node0.key")?;

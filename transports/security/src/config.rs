@@ -163,7 +163,7 @@ impl Tls {
     /// Accepts servers with these SPIFFE IDs at any host. An ID without a path stands for its whole trust domain.
     ///
     /// By default, a node with a SPIFFE ID accepts all servers of its own trust domain whose certificates have no DNS
-    /// name. They are guests, unless the node [trusts](actor_transport::NodeBuilder::trust) them.
+    /// name. They are guests, unless the node trusts them.
     ///
     /// # Errors
     /// If one of the texts is not a SPIFFE ID.
@@ -184,7 +184,7 @@ impl Tls {
     /// Accepts clients without a certificate, too, for public services.
     ///
     /// Clients that present a certificate still need a valid one. The others are guests, and the hook
-    /// [`trust`](actor_transport::NodeBuilder::trust) can accept one only if it has the shared secret.
+    /// `NodeBuilder::trust` can accept one only if it has the shared secret.
     ///
     /// # Errors
     /// If the certificates cannot be used.

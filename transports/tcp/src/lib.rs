@@ -6,9 +6,8 @@
 use std::{io, net::SocketAddr};
 
 use actor_transport::{
-    __private::{BoundSocket, Carries, Proven, stream_halves},
+    __private::{BoundSocket, Carries, LoopbackPorts, Proven, stream_halves},
     Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any,
-    protocol::LoopbackPorts,
 };
 use async_trait::async_trait;
 use tokio::net::{TcpListener, TcpStream, lookup_host};

@@ -1,7 +1,7 @@
 //! TLS transport: `tls://host:port`, over TCP, between machines.
 //!
 //! ```no_run
-//! # use actor_transport::Node;
+//! # use actor_node::Node;
 //! # use transport_tls::{Identity, Tls, TlsTransport, Trust};
 //! # async fn start() -> Result<(), Box<dyn std::error::Error>> {
 //! let identity = Identity::from_pem_files("node0.pem", "node0.key")?;

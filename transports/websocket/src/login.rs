@@ -16,7 +16,7 @@ pub struct Login {
 }
 
 impl Login {
-    /// Names the [user](actor_transport::Accept::user) of the connection. Methods read it with `ctx.user()`.
+    /// Names the [user](actor_node::Accept::user) of the connection. Methods read it with `ctx.user()`.
     ///
     /// The page is refused unless the name has 1 to 1,024 bytes.
     #[must_use]

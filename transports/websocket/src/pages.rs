@@ -9,10 +9,8 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_transport::{
-    __private::{LoginAnswer, Proven},
-    Node,
-};
+use actor_node::{__private::LoginAnswer, Node};
+use actor_transport::__private::Proven;
 use actor_wire::{LogLimit, OneLine};
 use axum::{
     body::Body,
@@ -36,16 +34,16 @@ use crate::{
     transport::CARRIES,
 };
 
-/// A service for axum that accepts the WebSockets of nodes in web pages, as [guests](actor_transport::NodeBuilder::guests).
+/// A service for axum that accepts the WebSockets of nodes in web pages, as [guests](actor_node::NodeBuilder::guests).
 ///
-/// Pages need neither the node's shared secret nor the name of its cluster. They have the limits of [`Accept::as_guest`](actor_transport::Accept::as_guest).
+/// Pages need neither the node's shared secret nor the name of its cluster. They have the limits of [`Accept::as_guest`](actor_node::Accept::as_guest).
 ///
 /// The calls of a page without a [login](Self::login) fail with `Unauthorized`. A page of another [origin](Self::origin) gets the status
 /// 403, which browsers hide, so this service logs the reason. Needs the feature `pages`.
 ///
 /// ```
 /// # use std::net::SocketAddr;
-/// # use actor_transport::Node;
+/// # use actor_node::Node;
 /// # use axum::{Router, http::HeaderMap, serve::ListenerExt};
 /// # use tokio::net::TcpListener;
 /// # use transport_websocket::{Login, Pages};

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use actor_transport::{__private::LoginAnswer, Accept};
+use actor_node::{__private::LoginAnswer, Accept};
 use actor_wire::lock;
 use axum::http::{HeaderValue, Request};
 use futures_util::{

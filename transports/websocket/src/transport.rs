@@ -74,7 +74,7 @@ impl WebSocketTransport {
     /// Accepts connections from web pages of this origin. Can be called several times.
     ///
     /// By default, requests with an origin are refused: browsers send one, nodes do not. A page that may connect is a
-    /// peer like any other: a guest, unless the node [trusts](actor_transport::NodeBuilder::trust) it. The usual way to serve
+    /// peer like any other: a guest, unless the node trusts it. The usual way to serve
     /// pages is `Pages`. They cannot connect to a listener with `wss`, which asks for a certificate.
     ///
     /// ```

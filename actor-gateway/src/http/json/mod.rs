@@ -6,7 +6,8 @@ mod unknown_fields;
 mod write;
 
 use actor_core::{__json::JsonForms, DecodeContext};
-use actor_transport::__private::{GatewayForms, decode_base64, inventory};
+use actor_node::__private::{GatewayForms, decode_base64};
+use actor_transport::__private::inventory;
 
 pub(crate) use self::{
     layout::Layout,

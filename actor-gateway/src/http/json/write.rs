@@ -5,7 +5,7 @@
 use std::fmt::Display;
 
 use actor_core::{__json::Piece, Shape};
-use actor_transport::__private::decode_base64;
+use actor_node::__private::decode_base64;
 use base64::{display::Base64Display, engine::general_purpose::STANDARD};
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 
 use actor_core::distributed_actor;
 use actor_gateway::{Gateway, GrpcContract};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use actor_core::distributed_actor;
 use actor_gateway::Gateway;
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

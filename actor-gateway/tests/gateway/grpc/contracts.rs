@@ -7,7 +7,7 @@ use std::{
 
 use actor_core::{ActorRef, distributed_actor};
 use actor_gateway::{Gateway, GatewayError, GrpcContract, GrpcStatus};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use tonic::Code;

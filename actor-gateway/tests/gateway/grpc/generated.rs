@@ -7,7 +7,7 @@ use std::{
 
 use actor_core::{ActorRef, distributed_actor};
 use actor_gateway::{Gateway, GrpcService};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use prost::Message;
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@ use std::{path::Path, process::Stdio, time::Duration};
 
 use actor_core::{ActorRef, CallError, Context, Outcome, SystemError, distributed_actor};
 use actor_gateway::{Gateway, GrpcContract, GrpcEvent, GrpcMetadata, GrpcResponse, GrpcService, GrpcStatus};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD};
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, net::SocketAddr};
 
 use actor_core::distributed_actor;
 use actor_gateway::Gateway;
-use actor_transport::Node;
+use actor_node::Node;
 use serde::{Deserialize, Serialize};
 
 use super::wire::{bytes, number, reflect, unary};

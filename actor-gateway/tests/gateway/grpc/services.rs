@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use actor_core::{ActorRef, Bytes, CallError, MethodList, Outcome, SystemError, distributed_actor};
 use actor_gateway::{GrpcEvent, GrpcService, GrpcStatus};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use futures_util::{StreamExt, stream};
 use http_body_util::{BodyExt, StreamBody};
 use hyper::{HeaderMap, Response, body::Frame};

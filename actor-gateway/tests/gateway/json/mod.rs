@@ -7,7 +7,7 @@ mod zoo;
 
 use actor_core::{ActorRef, Context, distributed_actor};
 use actor_gateway::Gateway;
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -7,7 +7,7 @@ use actor_core::{
     ActorRef, AnyRef, CallError, Context, IncomingCall, SystemError, distributed_actor,
 };
 use actor_gateway::{ErrorStatus, Gateway};
-use actor_transport::{Encoded, ErrorPolicy, Node, NodeBuilder, Streaming, protocol::feature};
+use actor_node::{Encoded, ErrorPolicy, Node, NodeBuilder, Streaming, protocol::feature};
 use distributed_actor::MemoryStore;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

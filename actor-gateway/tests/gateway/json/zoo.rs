@@ -10,7 +10,7 @@ use std::{
 };
 
 use actor_core::{Bytes, distributed_actor};
-use actor_transport::{Node, Streaming};
+use actor_node::{Node, Streaming};
 use chrono::{DateTime, NaiveDate, Utc};
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};

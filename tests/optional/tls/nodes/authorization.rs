@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use actor_core::{ActorRef, CallError, Context, NodeId, SystemError, Terminated, distributed_actor};
-use actor_transport::Node;
+use actor_node::Node;
 use serde::{Deserialize, Deserializer};
 use transport_security::Tls;
 
@@ -30,7 +30,7 @@ fn is_unauthorized<T>(result: &Result<T, CallError>) -> bool {
 #[tokio::test]
 async fn the_authorization_hook_runs_before_arguments_are_decoded() {
     let ca = authority();
-    let hook = |peer: &actor_transport::PeerIdentity, method: &actor_core::MethodInfo| match peer.proven_name() {
+    let hook = |peer: &actor_node::PeerIdentity, method: &actor_core::MethodInfo| match peer.proven_name() {
         Some("admin") => true,
         Some("guest") => method.method() != "open",
         _ => false,
@@ -147,7 +147,7 @@ async fn strangers_may_call_and_watch_but_not_stop_link_or_start_actors_whatever
 #[tokio::test]
 async fn the_ready_made_hook_gives_clients_only_calls_and_operations_to_named_peers() {
     let ca = authority();
-    let hook = actor_transport::named(["*.orders.internal", "admin"]);
+    let hook = actor_node::named(["*.orders.internal", "admin"]);
     let server = serve(builder(ca.tls("server").unwrap()).trust(hook)).await;
     let named = [("admin", true), ("a.orders.internal", true), ("a.b.orders.internal", false), ("guest", false)];
     for (name, is_named) in named {

@@ -7,7 +7,7 @@ mod refusals;
 mod secrets;
 
 use actor_core::distributed_actor;
-use actor_transport::{Node, NodeBuilder};
+use actor_node::{Node, NodeBuilder};
 use serde::{Deserialize, Serialize};
 use transport_security::{DevelopmentCa, Tls};
 use transport_tls::TlsTransport;

@@ -1,10 +1,8 @@
 //! A node is the one that its certificate names.
 
 use actor_core::{NodeId, SystemError};
-use actor_transport::{
-    Transport,
-    protocol::{HelloConfig, Progress, Reject},
-};
+use actor_node::protocol::{HelloConfig, Progress, Reject};
+use actor_transport::Transport;
 use transport_security::Tls;
 use transport_tls::TlsTransport;
 

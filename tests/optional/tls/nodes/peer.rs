@@ -2,10 +2,11 @@
 
 use std::{collections::VecDeque, future::poll_fn};
 
-use actor_transport::{
-    Address, Connection, Limits, Receiver, Sender, Transport,
+use actor_node::{
+    Limits,
     protocol::{Handshake, HandshakeError, HelloConfig, Progress},
 };
+use actor_transport::{Address, Connection, Receiver, Sender, Transport};
 use bytes::{Bytes, BytesMut};
 use transport_security::Tls;
 use transport_tls::TlsTransport;

@@ -7,10 +7,11 @@ use std::{
 };
 
 use actor_core::NodeId;
-use actor_transport::{
-    Limits, NodeBuilder, Refusal, RefusedReason,
+use actor_node::{
+    Limits, NodeBuilder, RefusedReason,
     protocol::{HandshakeError, HelloConfig, Reject},
 };
+use actor_transport::Refusal;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
