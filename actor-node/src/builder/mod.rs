@@ -109,7 +109,7 @@ impl NodeBuilder {
     /// systemd's default mode 0666, the node refuses those that `UnixTransport::mode` does not allow.
     ///
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
     /// let builder = Node::builder().listen_on(listener);
     /// # Ok::<(), std::io::Error>(())
@@ -168,7 +168,7 @@ impl NodeBuilder {
     ///
     /// # Examples
     /// ```
-    /// # use actor_transport::{Node, named};
+    /// # use actor_node::{Node, named};
     /// let by_certificate = Node::builder().trust(named(["*.orders.internal", "admin"]));
     /// let by_secret = Node::builder().trust(|peer| peer.shares_secret());
     /// let by_unix_user = Node::builder().trust(|peer| peer.user_id() == Some(0));
@@ -201,7 +201,7 @@ impl NodeBuilder {
     /// of peer is told only its own addresses, but [`Node::address`] is the first listener's.
     ///
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// let public = Node::builder().listen("tcp://127.0.0.1:5301").guests();
     /// let builder = public.listen("unix:///run/shop/admin").trust(|peer| peer.user_id() == Some(0));
     /// ```
@@ -220,7 +220,7 @@ impl NodeBuilder {
     /// A node never announces `0.0.0.0` or `localhost` to a peer on another machine.
     ///
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// let builder = Node::builder().listen("tls://0.0.0.0:5301").advertise("tls://shop-0.shop:5301");
     /// ```
     #[must_use]
@@ -284,7 +284,7 @@ impl NodeBuilder {
     /// All clients behind a proxy share its address, so they would otherwise share 64 connections.
     ///
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// let builder = Node::builder().trusted_proxy([10, 0, 0, 5]);
     /// ```
     #[must_use]
@@ -426,7 +426,7 @@ impl NodeBuilder {
     /// compress its own. All other peers get plain messages. [`Limits`] apply to the plain length.
     ///
     /// ```
-    /// # use actor_transport::{Compression, Node};
+    /// # use actor_node::{Compression, Node};
     /// let builder = Node::builder().compression(Compression::Lz4);
     /// ```
     #[cfg(feature = "compression")]
@@ -470,7 +470,7 @@ impl NodeBuilder {
     /// trusted peers stop that actor.
     ///
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// let builder = Node::builder().authorize(|peer, _method| peer.proven_name().is_some());
     /// ```
     #[must_use]
@@ -499,7 +499,7 @@ impl NodeBuilder {
     /// its call. If the connection has a [user](crate::Accept::user), the hook finds that in `call.metadata("user")`.
     ///
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// let builder = Node::builder().admit(|call| match call.credential() {
     ///     Some("a long random token") => Ok(call.user("admin")),
     ///     _ if call.method().method() == "log_in" => Ok(call),
@@ -535,7 +535,7 @@ impl NodeBuilder {
     ///
     /// ```
     /// # use actor_core::Intercepted;
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// let builder = Node::builder().intercept(async |mut call: Intercepted| {
     ///     let ended = call.run().await;
     ///     println!("{} {:?}", call.method().name(), ended.error_type());
@@ -574,7 +574,7 @@ impl NodeBuilder {
     /// nothing: see [`shared_secret`](Self::shared_secret).
     ///
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// let builder = Node::builder().cluster_name("orders-staging");
     /// ```
     ///

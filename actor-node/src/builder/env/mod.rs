@@ -71,7 +71,7 @@ impl NodeBuilder {
     ///
     /// # Examples
     /// ```no_run
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// # async fn start() -> Result<(), Box<dyn std::error::Error>> {
     /// // SHOP_LISTEN=tls://0.0.0.0:5301 SHOP_ADVERTISE=tls://shop-0.shop:5301 ..
     /// let node = Node::builder().from_env("SHOP")?.start().await?;
@@ -91,7 +91,7 @@ impl NodeBuilder {
     ///
     /// # Examples
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// let error = Node::builder().from_vars("SHOP", [("SHOP_LISTN", "tcp://127.0.0.1:5301")]).unwrap_err();
     /// assert_eq!(error.to_string(), "SHOP_LISTN: there is no such setting; did you mean SHOP_LISTEN?");
     /// ```

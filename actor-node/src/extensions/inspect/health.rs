@@ -23,7 +23,7 @@ impl Node {
     /// - An actor also counts as overloaded while `Limits::queue_time_max` or its overflow policy refuses calls.
     ///
     /// ```
-    /// # async fn example(node: crate::Node) {
+    /// # async fn example(node: actor_node::Node) {
     /// for problem in node.health() {
     ///     eprintln!("{problem}");
     /// }

@@ -28,7 +28,7 @@ impl Node {
     /// [`health`](Self::health) and the log show the reason. The probes need no token, so they do not.
     ///
     /// ```
-    /// # async fn example(node: crate::Node) {
+    /// # async fn example(node: actor_node::Node) {
     /// let outage = node.not_ready("the database is down");
     /// assert!(!node.is_ready());
     /// drop(outage);
@@ -43,7 +43,7 @@ impl Node {
 ///
 /// ```
 /// # async fn load_cache() {}
-/// # async fn example(node: crate::Node) {
+/// # async fn example(node: actor_node::Node) {
 /// let loading = node.not_ready("the cache is being loaded");
 /// load_cache().await;
 /// drop(loading);

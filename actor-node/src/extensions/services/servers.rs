@@ -26,7 +26,7 @@ use crate::{
 ///
 /// ```
 /// # use actor_core::{ActorRef, Callable};
-/// # use actor_transport::{Node, Servers};
+/// # use actor_node::{Node, Servers};
 /// # fn example<Catalog: Callable<System = Node> + 'static>(node: Node) -> Result<(), Box<dyn std::error::Error>> {
 /// let servers = Servers::new(["tls://10.0.0.1:5301"])?;
 /// let catalog: ActorRef<Catalog> = node.replicas(&servers, "catalog")?;
@@ -57,7 +57,7 @@ impl Servers {
     /// [`SystemError::BadAddress`] if an address is invalid, if there are more than 1,024, or for a [`Dial`](crate::Dial).
     ///
     /// ```
-    /// let servers = crate::Servers::new(Vec::<String>::new())?;
+    /// let servers = actor_node::Servers::new(Vec::<String>::new())?;
     /// # Ok::<_, actor_core::SystemError>(())
     /// ```
     pub fn new(addresses: impl IntoAddresses) -> Result<Self, SystemError> {
@@ -76,7 +76,7 @@ impl Servers {
     /// [`SystemError::BadAddress`] if the address is invalid.
     ///
     /// ```
-    /// let servers = crate::Servers::behind("tls://catalog:5301")?;
+    /// let servers = actor_node::Servers::behind("tls://catalog:5301")?;
     /// # Ok::<_, actor_core::SystemError>(())
     /// ```
     pub fn behind(address: impl IntoAddress) -> Result<Self, SystemError> {
@@ -94,7 +94,7 @@ impl Servers {
     /// The list then stays as it was.
     ///
     /// ```
-    /// # let servers = crate::Servers::new("tls://10.0.0.1:5301")?;
+    /// # let servers = actor_node::Servers::new("tls://10.0.0.1:5301")?;
     /// servers.set(["tls://10.0.0.2:5301", "tls://10.0.0.3:5301"])?;
     /// # Ok::<_, actor_core::SystemError>(())
     /// ```
@@ -151,10 +151,10 @@ impl fmt::Debug for Servers {
 /// What [`Node::replicas`](crate::Node::replicas) takes: [`Servers`], or all that is [`IntoAddresses`].
 ///
 /// ```
-/// fn takes(_: impl crate::IntoServers) {}
+/// fn takes(_: impl actor_node::IntoServers) {}
 ///
 /// takes(["tcp://a:5301", "tcp://b:5301"]);
-/// takes(&crate::Servers::behind("tcp://all:5301")?);
+/// takes(&actor_node::Servers::behind("tcp://all:5301")?);
 /// # Ok::<_, actor_core::SystemError>(())
 /// ```
 pub trait IntoServers {

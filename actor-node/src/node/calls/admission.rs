@@ -76,7 +76,7 @@ impl<'a> Admission<'a> {
     /// user. The call is refused unless the name has 1 to 1,024 bytes.
     ///
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// # fn user_of(_: &str) -> Option<String> { None }
     /// let builder = Node::builder().admit(|call| match call.credential().and_then(user_of) {
     ///     Some(name) => Ok(call.user(name)),

@@ -72,7 +72,7 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 ///
 /// ```
 /// # use std::io;
-/// # use crate::Dial;
+/// # use actor_node::Dial;
 /// use tokio::{io::{AsyncReadExt, AsyncWriteExt}, net::TcpStream};
 ///
 /// fn dial(session: [u8; 32]) -> Dial {

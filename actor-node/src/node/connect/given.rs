@@ -167,7 +167,7 @@ impl Accept {
     /// name has 1 to 1,024 bytes. It does not notice an earlier logout, so do not await anything between your check and this call.
     ///
     /// ```
-    /// # use crate::Node;
+    /// # use actor_node::Node;
     /// # async fn serve(node: &Node, socket: tokio::io::DuplexStream) -> Result<(), actor_core::SystemError> {
     /// node.accept(socket).user("anna").await?;
     /// # Ok(())

@@ -41,7 +41,7 @@ impl TrustRule {
 /// In `*.orders.internal`, the star stands for one label.
 ///
 /// ```
-/// # use actor_transport::{Node, named};
+/// # use actor_node::{Node, named};
 /// let builder = Node::builder().trust(named(["*.orders.internal", "admin"]));
 /// ```
 pub fn named(names: impl IntoIterator<Item = impl Into<String>>) -> TrustHook {

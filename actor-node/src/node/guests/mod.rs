@@ -172,7 +172,7 @@ impl Node {
     ///
     /// ```
     /// # use std::collections::HashMap;
-    /// fn log_out(node: &crate::Node, sessions: &mut HashMap<String, String>, cookie: &str) {
+    /// fn log_out(node: &actor_node::Node, sessions: &mut HashMap<String, String>, cookie: &str) {
     ///     if let Some(user) = sessions.remove(cookie) {
     ///         node.dismiss_user(&user);
     ///     }

@@ -28,7 +28,7 @@ use super::streaming::Streaming;
 /// # Examples
 /// ```
 /// # use actor_core::distributed_actor;
-/// # use actor_transport::{Node, Publisher, Streaming};
+/// # use actor_node::{Node, Publisher, Streaming};
 /// #[derive(Default)]
 /// struct Thermometer {
 ///     readings: Publisher<f64>,

@@ -85,7 +85,7 @@ use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_stran
 /// # Examples
 /// ```
 /// # use actor_core::distributed_actor;
-/// # use actor_transport::{Node, Streaming};
+/// # use actor_node::{Node, Streaming};
 /// struct Counter;
 ///
 /// #[distributed_actor(crate = actor_core, system = Node)]
