@@ -3,19 +3,40 @@
 //! Users depend on the facade crate, `distributed-actor`, which re-exports what they need.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
+#![cfg_attr(not(feature = "entities"), allow(dead_code, reason = "entities alone use some of what the layers offer"))]
 
-mod builder;
+// The layers, from the bottom. `ARCHITECTURE.md` explains them.
+mod operation_names;
+mod runtime;
+mod waiting;
+mod weak_table;
+
+mod link;
+
+mod connect;
+
+mod actors;
+
+mod message;
+
+mod guests;
+mod intercept;
+mod streams;
+
+mod client;
+mod server;
+
+mod operations;
+
+mod node;
+
+pub mod health;
+pub mod snapshot;
 
 #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page joins no cluster"))]
 mod extensions;
-pub mod health;
 
-#[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "entities alone use some of what it offers"))]
-mod node;
-
-pub mod snapshot;
-mod waiting;
-mod weak_table;
+mod builder;
 
 #[doc(inline)]
 pub use actor_session::{
@@ -34,32 +55,30 @@ pub use self::builder::test_post::TestPost;
 pub use self::extensions::entities::{live::values::Live, stored::StoredEntities};
 pub use self::{
     builder::{NodeBuilder, env::EnvError},
+    client::here::EncodedCall,
+    connect::{
+        closure::Dial,
+        given::{Accept, ConnectOver, PeerConnection},
+        identity::PeerIdentity,
+        peers::PeerInfo,
+        refused::{RefusedConnection, RefusedReason},
+        trust::named,
+    },
     extensions::{
         cluster,
         foreign::table::{Foreign, ForeignCall},
         gateway::named_actor::NamedActor,
         services::servers::{IntoServers, Servers},
     },
-    node::{
-        Node,
-        calls::{
-            admission::Admission,
-            encoded::{Encoded, EncodedItems, WrittenArguments},
-            error_policy::ErrorPolicy,
-            here::EncodedCall,
-        },
-        connect::{
-            closure::Dial,
-            given::{Accept, ConnectOver, PeerConnection},
-            identity::PeerIdentity,
-            peers::PeerInfo,
-            refused::{RefusedConnection, RefusedReason},
-            trust::named,
-        },
-        streams::{
-            publisher::{Publisher, SlowSubscriber},
-            streaming::Streaming,
-        },
+    message::{
+        encoded::{Encoded, EncodedItems, WrittenArguments},
+        error_policy::ErrorPolicy,
+    },
+    node::Node,
+    server::admission::Admission,
+    streams::{
+        publisher::{Publisher, SlowSubscriber},
+        streaming::Streaming,
     },
 };
 
@@ -70,7 +89,7 @@ pub mod standalone {
 
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::node::connect::login::LoginAnswer;
+    pub use crate::connect::login::LoginAnswer;
 
     #[cfg(feature = "entities")]
     pub use actor_entity::CursorError;
@@ -79,13 +98,16 @@ pub mod __private {
     pub use crate::extensions::entities::live::shared::{LiveRequest, LiveSubscription, LiveValue};
     pub use crate::{
         builder::env::DiscoveryFromEnv,
-        extensions::gateway::error_text::text_for_stranger,
-        extensions::inspect::overload::overloaded_by_type,
-        extensions::services::replicas::counts::{ReplicaCounts, replicas_by_name},
-        node::calls::{
-            encoded::{ErrorJudge, ErrorReport},
+        extensions::{
+            gateway::error_text::text_for_stranger,
+            inspect::overload::overloaded_by_type,
+            services::replicas::counts::{ReplicaCounts, replicas_by_name},
+        },
+        intercept::names::NameSource,
+        message::encoded::{ErrorJudge, ErrorReport},
+        server::{
+            entry::LetIn,
             json::{GatewayForms, decode_base64},
         },
-        node::intercept::{entry::LetIn, names::NameSource},
     };
 }

@@ -22,7 +22,7 @@ def number(file, pattern):
 
 def shutdown_time():
     limits, steps = durations("actor-session/src/limits.rs"), durations("actor-node/src/node/shutdown.rs")
-    steps |= durations("actor-node/src/node/link/leaving.rs")
+    steps |= durations("actor-node/src/link/leaving.rs")
     steps |= durations("actor-core/src/lifecycle/shutdown.rs")
     counts = {"SAVE_TIME_MIN": 1, "LAST_MESSAGES_TIME_MIN": 1, "HOOK_MARGIN": 2, "DRAIN_POLL": 2, "RECEIPT_POLL": 1}
     # Relayed connections end before the others. The wait for quiet peers is a part of the drain time.

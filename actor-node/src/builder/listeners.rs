@@ -5,11 +5,9 @@ use actor_transport::{Address, Listener, TransportError};
 
 use super::NodeBuilder;
 use crate::{
+    connect::{announced::Advertised, transports::Transports},
     extensions::cluster::join::Joined,
-    node::{
-        connect::{announced::Advertised, transports::Transports},
-        own_runtime::OwnRuntime,
-    },
+    runtime::own_runtime::OwnRuntime,
 };
 
 impl NodeBuilder {

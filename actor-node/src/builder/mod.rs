@@ -19,15 +19,12 @@ use actor_transport::{Address, IntoAddress, Transport};
 
 use crate::{
     Limits,
+    connect::{identity::PeerIdentity, refused::RefusedConnection, trust::TrustRule},
     extensions::cluster::{Discovery, Membership, discovery::Contained, join::Joining},
-    node::{
-        Node,
-        calls::{admission::Admission, error_policy::ErrorPolicy},
-        connect::{identity::PeerIdentity, refused::RefusedConnection, trust::TrustRule},
-        inner::NodeOptions,
-        own_runtime::OwnRuntime,
-        runtimes::WrapTask,
-    },
+    message::error_policy::ErrorPolicy,
+    node::{Node, inner::NodeOptions},
+    runtime::{WrapTask, own_runtime::OwnRuntime},
+    server::admission::Admission,
 };
 
 #[cfg(feature = "entities")]
@@ -61,7 +58,7 @@ pub struct NodeBuilder {
     pub(crate) has_unbounded_mailboxes: bool,
     pub(crate) joining: Joining,
     pub(crate) wrap_task: Option<WrapTask>,
-    /// See [`Runtimes::timers`](crate::node::runtimes::Runtimes::timers).
+    /// See [`Runtimes::timers`](crate::runtime::Runtimes::timers).
     pub(crate) timers: Option<OwnRuntime>,
     #[cfg(feature = "entities")]
     pub(crate) entity_types: EntityTypes,

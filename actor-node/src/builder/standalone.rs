@@ -6,7 +6,10 @@ use actor_core::{ActorRef, DistributedActor, Settings, SpawnOptions};
 use actor_wire::now_or_never;
 
 use super::NodeBuilder;
-use crate::node::{Inner, Node, own_runtime::OwnRuntime, standalone};
+use crate::{
+    node::{Inner, Node, standalone},
+    runtime::own_runtime::OwnRuntime,
+};
 
 /// Spawns an actor on the current tokio runtime, without a node.
 ///

@@ -9,18 +9,18 @@ use actor_wire::IN_PAGE;
 use super::NodeBuilder;
 use crate::{
     Limits,
+    connect::{accept, announced::Advertised, identity::mint_id, terms::Standing, transports::Transports},
     extensions::{
         cluster::state::ClusterState, foreign::table::ForeignActors, inspect::snapshot::Inspection,
         readiness::Readiness, relay::tunnels::Tunnels, services::Services, spawn::construct::Spawning,
     },
     node::{
         Inner, Node,
-        actors::SharedActors,
-        connect::{accept, announced::Advertised, identity::mint_id, terms::Standing, transports::Transports},
         extension::{Extension, Extensions, Route},
-        runtimes::Runtimes,
     },
+    operations::SharedActors,
     protocol::{CLUSTER_NAME_LENGTH_MAX, limits::LimitsError},
+    runtime::Runtimes,
 };
 
 /// Allowed lengths of a cluster's name, in bytes.

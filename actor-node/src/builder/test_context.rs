@@ -6,9 +6,10 @@ use actor_core::{ActorRef, ActorSystem, CallScope, Context, DistributedActor, Ex
 use actor_wire::{forms, now_or_never};
 use tokio::runtime::Builder;
 
+use crate::{node::Node, runtime::own_runtime::OwnRuntime};
+
 #[cfg(feature = "entities")]
 use super::test_post::TestPost;
-use crate::node::{Node, own_runtime::OwnRuntime};
 
 /// The context of an actor in a unit test. It needs no node, no store and no async runtime.
 ///

@@ -21,14 +21,14 @@ use actor_core::{
 use actor_transport::{Address, Connection};
 use bytes::Bytes;
 
-use super::{
-    Inner, Node, PeerLink,
-    calls::{
-        arguments::NodeDecoder, operation::Handler, passing::Passed, reply::NodeReply, request::Request, send::Sending,
-    },
-    forwarder::Locator,
+use super::{Inner, Node, PeerLink};
+use crate::{
+    client::{forwarder::Locator, request::Request, send::Sending},
+    message::{arguments::NodeDecoder, passing::Passed},
+    operations::operation::Handler,
+    protocol::{CloseReason, RemoteMethod},
+    server::reply::NodeReply,
 };
-use crate::protocol::{CloseReason, RemoteMethod};
 
 /// A feature of a node: its state, and the hooks that the node calls.
 ///

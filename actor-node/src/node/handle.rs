@@ -12,7 +12,8 @@ use actor_core::{
 };
 use actor_transport::{Address, IntoAddress};
 
-use super::{CloseGuard, HandleRole, Inner, Node, NodeStage, PeerLink, actors::lookup, connect::peers::PeerInfo};
+use super::{CloseGuard, HandleRole, Inner, Node, NodeStage, PeerLink};
+use crate::{connect::peers::PeerInfo, operations::lookup};
 
 impl Drop for CloseGuard {
     fn drop(&mut self) {
@@ -34,7 +35,7 @@ impl Node {
         Self { inner, role: None, link: OnceLock::new() }
     }
 
-    pub(super) fn with_role(inner: Arc<Inner>, role: Option<HandleRole>) -> Self {
+    pub(crate) fn with_role(inner: Arc<Inner>, role: Option<HandleRole>) -> Self {
         Self { inner, role: role.map(Arc::new), link: OnceLock::new() }
     }
 

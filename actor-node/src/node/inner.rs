@@ -19,25 +19,22 @@ use actor_transport::Address;
 use actor_wire::{OnDrop, compression::Compression, conceal_addresses_if};
 use tokio::sync::{Notify, oneshot};
 
-use super::{
-    HandleRole, Inner, Node, NodeStage, OnDeadLetter, PeerLink,
+use super::{HandleRole, Inner, Node, NodeStage, OnDeadLetter, PeerLink, extension::Extensions};
+use crate::{
+    Limits,
     actors::{kept::KeptActors, lent::LentActors, table::Actors},
-    calls::{
-        admission::Admit,
-        error_policy::ErrorPolicy,
-        failures::FailureLog,
-        passing::{is_for_stranger, is_noting},
-    },
+    client::catching_up::CatchingUp,
     connect::{connector::Connector, identity::Authorize, peers::Peers},
-    extension::Extensions,
     guests::Guests,
     intercept::Intercepting,
     link::{memory::Memory, unsent::Evictions},
-    runtimes::{Runtimes, before, runtime_has_ended},
-};
-use crate::{
-    Limits,
+    message::{
+        error_policy::ErrorPolicy,
+        passing::{is_for_stranger, is_noting},
+    },
     protocol::{HelloConfig, feature},
+    runtime::{Runtimes, before, runtime_has_ended},
+    server::{admission::Admit, failures::FailureLog},
 };
 
 /// What the builder collects for a node.
@@ -117,6 +114,7 @@ impl Inner {
             abandoned_lines: LogLimit::default(),
             on_dead_letter,
             extensions,
+            catching_up: CatchingUp::default(),
             standalone: OnceLock::new(),
         })
     }

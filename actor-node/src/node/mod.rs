@@ -6,23 +6,12 @@
 //! the state that all handles of a node share, and a `PeerLink` leads to a peer. Features are [extensions](extension),
 //! which this module never names.
 
-pub(crate) mod actors;
-pub(crate) mod calls;
-pub(crate) mod connect;
 pub(crate) mod extension;
-pub(crate) mod forwarder;
-pub(crate) mod guests;
 pub(crate) mod handle;
 pub(crate) mod inner;
-pub(crate) mod intercept;
-pub(crate) mod link;
-#[cfg_attr(target_family = "wasm", path = "page_runtime.rs")]
-pub(crate) mod own_runtime;
-pub(crate) mod runtimes;
+pub(crate) mod peer_link;
 pub(crate) mod shutdown;
-pub(crate) mod stalls;
 pub(crate) mod standalone;
-pub(crate) mod streams;
 pub(crate) mod system;
 #[cfg_attr(target_family = "wasm", path = "page_watchdog.rs")]
 pub(crate) mod watchdog;
@@ -40,29 +29,33 @@ use actor_transport::{Address, Receiver};
 use actor_wire::{compression::Compression, runtime::AbortHandle};
 use tokio::sync::Notify;
 
-use self::{
-    actors::{held::HeldActors, kept::KeptActors, lent::LentActors, table::Actors, watches::Watches},
-    calls::{
-        callee_versions::CalleeVersions, error_policy::ErrorPolicy, failures::FailureLog, running::CancellableCalls,
-    },
+use self::{extension::Extensions, standalone::Standalone};
+use crate::{
+    Limits,
+    actors::{held::HeldActors, kept::KeptActors, lent::LentActors, table::Actors},
+    client::catching_up::CatchingUp,
     connect::{
         connector::Connector,
         identity::{Authorize, PeerIdentity},
         peers::Peers,
-        terms::{MadeBy, Side},
         tokens::OwnToken,
     },
-    extension::Extensions,
     guests::{Guest, Guests},
     intercept::Intercepting,
     link::{
-        closing::ConnectionEnd, memory::Memory, session_order::SessionOrder, shared_session::SharedSession,
+        closing::ConnectionEnd,
+        memory::Memory,
+        origin::{MadeBy, Side},
+        session_order::SessionOrder,
+        shared_session::SharedSession,
+        watches::Watches,
         writer_turns::WriterTurns,
     },
-    runtimes::Runtimes,
-    standalone::Standalone,
+    message::{callee_versions::CalleeVersions, error_policy::ErrorPolicy},
+    protocol::SessionToken,
+    runtime::Runtimes,
+    server::{failures::FailureLog, running::CancellableCalls},
 };
-use crate::{Limits, protocol::SessionToken};
 
 /// A node, which runs local actors and calls actors on other nodes.
 ///
@@ -94,14 +87,14 @@ use crate::{Limits, protocol::SessionToken};
 #[derive(Clone)]
 pub struct Node {
     pub(crate) inner: Arc<Inner>,
-    role: Option<Arc<HandleRole>>,
+    pub(crate) role: Option<Arc<HandleRole>>,
     /// The link that this handle used for its first call. Each reference to a remote actor has a handle of its own,
     /// shared with the reference's clones. Its calls find the link here, and need not take the lock of the peer table.
-    link: OnceLock<Arc<PeerLink>>,
+    pub(crate) link: OnceLock<Arc<PeerLink>>,
 }
 
 /// What a handle is for, beside giving access to the node.
-enum HandleRole {
+pub(crate) enum HandleRole {
     /// It keeps the node running.
     Guards(#[allow(dead_code, reason = "it is there to be dropped")] CloseGuard),
     /// It decodes the references that this guest sends, and checks that the guest may pass them.
@@ -115,8 +108,8 @@ enum HandleRole {
 }
 
 /// Closes the node when the last handle is dropped.
-struct CloseGuard {
-    inner: Arc<Inner>,
+pub(crate) struct CloseGuard {
+    pub(crate) inner: Arc<Inner>,
 }
 
 /// The state that all handles of a node share.
@@ -129,17 +122,18 @@ pub(crate) struct Inner {
     /// The announced addresses. Those for guests come first.
     pub(crate) addresses: Vec<Address>,
     /// The address of a node that does not listen.
-    nowhere: OnceLock<Address>,
+    pub(crate) nowhere: OnceLock<Address>,
     pub(crate) limits: Limits,
     pub(crate) settings: Settings,
     pub(crate) errors: ErrorPolicy,
     /// The algorithm for the messages that this node sends.
     pub(crate) compression: Option<Compression>,
-    authorize: Option<Authorize>,
-    admit: Option<calls::admission::Admit>,
+    pub(crate) authorize: Option<Authorize>,
+    pub(crate) admit: Option<crate::server::admission::Admit>,
     pub(crate) intercepting: Intercepting,
     pub(crate) runtimes: Runtimes,
     pub(crate) connector: Connector,
+    pub(crate) catching_up: CatchingUp,
     pub(crate) peers: Peers,
     pub(crate) guests: Guests,
     pub(crate) actors: Actors,
@@ -148,39 +142,39 @@ pub(crate) struct Inner {
     /// Actors that this node keeps alive for other nodes.
     pub(crate) lent: LentActors,
     /// Actors that other nodes keep alive for this one.
-    held: Arc<HeldActors>,
+    pub(crate) held: Arc<HeldActors>,
     /// Memory for data from peers, and for the arguments decoded from it.
-    inbound: Arc<Memory>,
+    pub(crate) inbound: Arc<Memory>,
     /// Memory for data that waits to be sent to peers.
-    outbound: Arc<Memory>,
-    evictions: link::unsent::Evictions,
+    pub(crate) outbound: Arc<Memory>,
+    pub(crate) evictions: crate::link::unsent::Evictions,
     /// The [`NodeStage`].
-    state: AtomicU8,
+    pub(crate) state: AtomicU8,
     /// Notified when the node closes.
-    closed: Notify,
+    pub(crate) closed: Notify,
     /// Held while a shutdown says goodbye to the peers, so that no other call of `shutdown` returns before that.
-    parting: tokio::sync::Mutex<()>,
+    pub(crate) parting: tokio::sync::Mutex<()>,
     /// `true` if the node has closed because its last handle was dropped.
-    was_dropped: AtomicBool,
+    pub(crate) was_dropped: AtomicBool,
     /// `true` once a service has had an address with a login or a query. Only then does it matter whether a message stays here.
     pub(crate) has_secret_addresses: AtomicBool,
     /// An idle task that ends with the node or its runtime. tokio reports the end of a runtime only by dropping its tasks.
-    sentinel: OnceLock<AbortHandle>,
+    pub(crate) sentinel: OnceLock<AbortHandle>,
     /// The number of links that the node has made.
-    links_made: AtomicU64,
-    next_call: AtomicU64,
-    once_numbers: OnceNumbers,
+    pub(crate) links_made: AtomicU64,
+    pub(crate) next_call: AtomicU64,
+    pub(crate) once_numbers: OnceNumbers,
     pub(crate) statistics: Statistics,
     pub(crate) failure_log: FailureLog,
     /// Each task that delivers or reports a message has a clone.
-    deliveries: Arc<()>,
-    dead_letters: AtomicU64,
+    pub(crate) deliveries: Arc<()>,
+    pub(crate) dead_letters: AtomicU64,
     /// Limits the warnings of `link/abandoned.rs`.
-    abandoned_lines: LogLimit,
-    on_dead_letter: Option<OnDeadLetter>,
+    pub(crate) abandoned_lines: LogLimit,
+    pub(crate) on_dead_letter: Option<OnDeadLetter>,
     pub(crate) extensions: Extensions,
     /// Set if the node runs standalone actors.
-    standalone: OnceLock<Standalone>,
+    pub(crate) standalone: OnceLock<Standalone>,
 }
 
 /// The hook that is called for one-way calls that have failed.
@@ -198,58 +192,58 @@ pub(crate) enum NodeStage {
 /// The link to a peer, from the first call that needs it until its connection is lost.
 pub(crate) struct PeerLink {
     /// The link itself, for what outlives the borrow of a caller.
-    this: Weak<PeerLink>,
+    pub(crate) this: Weak<PeerLink>,
     /// Higher than that of each earlier link of the node, and never 0.
-    number: u64,
-    peer: NodeId,
+    pub(crate) number: u64,
+    pub(crate) peer: NodeId,
     /// Set if the peer has dialed this node, and is not trusted.
     pub(crate) guest: Option<Arc<Guest>>,
     /// `false` until there is a connection.
-    is_trusted: AtomicBool,
-    session_order: SessionOrder,
+    pub(crate) is_trusted: AtomicBool,
+    pub(crate) session_order: SessionOrder,
     pub(crate) inner: Arc<Inner>,
     /// The peer's identity, once there is a connection.
     pub(crate) identity: OnceLock<PeerIdentity>,
     /// The maker of the connection, this node's end of it, and the peer's token for its session.
-    origin: OnceLock<(MadeBy, Side, Option<SessionToken>)>,
+    pub(crate) origin: OnceLock<(MadeBy, Side, Option<SessionToken>)>,
     /// This node's token, until the link is closed.
-    token: Mutex<Option<OwnToken>>,
+    pub(crate) token: Mutex<Option<OwnToken>>,
     /// The caller scope of calls that come from outside any actor of the peer.
-    caller: OnceLock<CallScope>,
+    pub(crate) caller: OnceLock<CallScope>,
     /// The context for references in the peer's replies.
     pub(crate) context: DecodeContext,
     /// The context for references in the peer's calls. Their arguments count towards the node's memory.
-    context_of_arguments: DecodeContext,
+    pub(crate) context_of_arguments: DecodeContext,
     pub(crate) session: SharedSession,
     /// The receiving half of the connection. It is not the reader's own, so that the link's end can drop it at once.
-    receiver: Mutex<Option<Box<dyn Receiver>>>,
+    pub(crate) receiver: Mutex<Option<Box<dyn Receiver>>>,
     /// Notified when the link is attached or closed.
-    changed: Notify,
-    connection_end: ConnectionEnd,
+    pub(crate) changed: Notify,
+    pub(crate) connection_end: ConnectionEnd,
     /// `true` once the session is closed. Can be read without the session's lock.
-    closed: AtomicBool,
+    pub(crate) closed: AtomicBool,
     /// `true` if the link has closed because the peer has said that it ends. Set before `closed`.
-    peer_has_ended: AtomicBool,
+    pub(crate) peer_has_ended: AtomicBool,
     /// The longest message that the peer takes in compressed form, as far as is known. Kept here, so that it needs no lock.
-    compressed_length_max: AtomicU64,
+    pub(crate) compressed_length_max: AtomicU64,
     /// When the latest data has arrived, in nanoseconds after the session has begun.
-    arrived: AtomicU64,
+    pub(crate) arrived: AtomicU64,
     /// When the latest call or cast has arrived, in the same unit.
-    request_arrived: AtomicU64,
+    pub(crate) request_arrived: AtomicU64,
     /// `true` once a cast of the peer was accepted.
-    has_had_cast: AtomicBool,
+    pub(crate) has_had_cast: AtomicBool,
     /// The incoming calls that are queued or running.
-    running: Mutex<CancellableCalls>,
+    pub(crate) running: Mutex<CancellableCalls>,
     /// Number of calls in `running`. A call that was run at once is not among them, and need not take the lock to find
     /// out.
-    running_count: AtomicUsize,
+    pub(crate) running_count: AtomicUsize,
     /// Number of the peer's casts that are queued or running.
-    casts: AtomicUsize,
-    watches: Watches,
-    callee_versions: CalleeVersions,
+    pub(crate) casts: AtomicUsize,
+    pub(crate) watches: Watches,
+    pub(crate) callee_versions: CalleeVersions,
     /// What extensions keep for this link, by type.
-    state: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,
-    reader: Mutex<Option<AbortHandle>>,
-    writer: Mutex<Option<AbortHandle>>,
-    writer_turns: WriterTurns,
+    pub(crate) state: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,
+    pub(crate) reader: Mutex<Option<AbortHandle>>,
+    pub(crate) writer: Mutex<Option<AbortHandle>>,
+    pub(crate) writer_turns: WriterTurns,
 }

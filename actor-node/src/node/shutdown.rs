@@ -19,13 +19,13 @@ use actor_wire::{
     runtime::{self, Handle},
 };
 
-use super::{
-    Inner, Node, NodeStage, PeerLink, actors::watch::tell_ends, calls::reply::NodeReply, extension::ShutdownStep,
-    forwarder::promise::await_promises, link::leaving, runtimes::before, streams::remote::has_unfinished_streams,
-    watchdog,
-};
+use super::{Inner, Node, NodeStage, PeerLink, extension::ShutdownStep, watchdog};
 use crate::{
+    link::{leaving, watches::tell_ends},
     protocol::{Goodbye, Session},
+    runtime::before,
+    server::{promise::await_promises, reply::NodeReply},
+    streams::remote::has_unfinished_streams,
     waiting::HandOver,
 };
 

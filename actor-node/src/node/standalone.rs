@@ -17,7 +17,8 @@ use actor_wire::{
     runtime::{self, AbortHandle, Handle, IN_PAGE, Id},
 };
 
-use super::{Inner, Node, NodeStage, own_runtime::OwnRuntime, watchdog};
+use super::{Inner, Node, NodeStage, watchdog};
+use crate::runtime::own_runtime::OwnRuntime;
 
 /// The least time for which a node stays if it follows another one on its runtime. A program that uses one actor after the
 /// other would otherwise start a node and a thread for each.
@@ -32,7 +33,7 @@ struct Nodes {
 }
 
 /// What a node of standalone actors has beside the parts of any node.
-pub(super) struct Standalone {
+pub(crate) struct Standalone {
     /// The task that closes the node when its runtime ends.
     sentinel: AbortHandle,
 }

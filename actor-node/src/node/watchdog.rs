@@ -9,9 +9,10 @@ use actor_core::{
 use actor_wire::{now, runtime::workers_of};
 use tokio::runtime::Handle;
 
-use super::{
-    Inner, Node,
-    link::{reader, takeover, writer},
+use super::{Inner, Node};
+use crate::{
+    link::writer,
+    server::{reader, takeover},
 };
 
 /// The watchdog handles a deadline only this long after it, so that the runtime's own timers come first.

@@ -16,12 +16,12 @@ use actor_wire::runtime::IN_PAGE;
 use self::variables::{Variable, Variables};
 use super::NodeBuilder;
 use crate::{
-    extensions::cluster::DefaultMembership,
-    node::connect::{
+    connect::{
         announced::Advertised,
         transports::Transports,
         trust::{TrustRule, named},
     },
+    extensions::cluster::DefaultMembership,
     protocol::CLUSTER_NAME_LENGTH_MAX,
 };
 

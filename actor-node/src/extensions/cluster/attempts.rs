@@ -8,8 +8,9 @@ use actor_wire::lock;
 
 use super::view::ClusterView;
 use crate::{
+    connect::known_addresses::Endpoint,
     health::{Problem, ProblemKind},
-    node::{Inner, connect::known_addresses::Endpoint},
+    node::Inner,
 };
 
 /// How long a node may take to join, or its contacts to start, before that is reported.

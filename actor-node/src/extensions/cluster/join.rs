@@ -12,14 +12,15 @@ use super::{
     state::ClusterState,
 };
 use crate::{
+    connect::transports::Transports,
     extensions::readiness::reports::is_about_readiness,
     node::{
         Inner, PeerLink,
-        calls::operation::{Handler, Needs, Operation, Permission},
-        connect::transports::Transports,
         extension::{Extension, ShutdownStep},
     },
+    operations::operation::{Handler, Needs, Operation},
     protocol::CloseReason,
+    server::permission::Permission,
 };
 
 /// Maximum length of all labels of a node together, in bytes. Labels are part of messages that must be short.

@@ -18,10 +18,10 @@ use actor_wire::{
 use futures_util::{StreamExt, stream::FuturesUnordered};
 
 use super::names::{look_up_name, not_hosted};
-use crate::node::{
-    Inner,
-    actors::lookup::{LOOK_UP, Sought},
+use crate::{
     connect::peers::PeerInfo,
+    node::Inner,
+    operations::lookup::{LOOK_UP, Sought},
 };
 
 /// How many peers are asked at once, besides the former host.

@@ -7,12 +7,12 @@ use actor_wire::{forms::is_about_entities, now};
 use tokio::time::sleep;
 
 use super::{search::Whereabouts, table::Entities};
-use crate::node::{
-    Inner, NodeStage,
-    actors::lookup::LOOK_UP,
-    calls::{operation::NODE_INSTANCE, reply::NodeReply},
-    extension::Extension,
-    forwarder::Locator,
+use crate::{
+    client::forwarder::Locator,
+    node::{Inner, NodeStage, extension::Extension},
+    operation_names::NODE_INSTANCE,
+    operations::lookup::LOOK_UP,
+    server::reply::NodeReply,
 };
 
 /// How long the node waits for its own messages, if their entities are not found.

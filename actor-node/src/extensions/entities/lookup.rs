@@ -14,11 +14,12 @@ use super::{
     table::{Entities, Introduced},
     types::with_current_kind,
 };
-use crate::node::{
-    Inner, Node, NodeStage, PeerLink,
-    actors::lookup::{Sought, serve},
-    calls::operation::Responder,
-    extension::Extension,
+use crate::{
+    node::{Inner, Node, NodeStage, PeerLink, extension::Extension},
+    operations::{
+        lookup::{Sought, serve},
+        operation::Responder,
+    },
 };
 
 /// How long a look-up waits for an entity to leave. Then it fails with `ShuttingDown`, and the peer asks again.

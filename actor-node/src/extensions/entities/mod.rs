@@ -37,12 +37,14 @@ use self::{
     reminders::{REMIND, remind},
     table::Entities,
 };
-use crate::node::{
-    Inner, Node, PeerLink,
-    actors::lookup::LOOK_UP,
-    calls::{operation::Handler, reply::NodeReply},
-    extension::{Extension, ShutdownStep},
-    forwarder::Locator,
+use crate::{
+    client::forwarder::Locator,
+    node::{
+        Inner, Node, PeerLink,
+        extension::{Extension, ShutdownStep},
+    },
+    operations::{lookup::LOOK_UP, operation::Handler},
+    server::reply::NodeReply,
 };
 
 impl Node {

@@ -3,7 +3,7 @@
 use actor_core::EntityNames;
 
 use super::{search::Whereabouts, table::table_name};
-use crate::node::{actors::lent::KeepAlive, calls::passing::Passed};
+use crate::{actors::lent::KeepAlive, message::passing::Passed};
 
 /// Takes the references to entities out of `references`, and adds their names to `names`, which follow the message.
 pub(crate) fn name_entities(references: &mut Vec<Passed>, names: &mut EntityNames) {

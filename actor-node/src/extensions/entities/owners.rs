@@ -14,8 +14,9 @@ use super::{
     troubles::was_taken,
 };
 use crate::{
+    client::forwarder::Locator,
     extensions::cluster::state::board,
-    node::{Inner, extension::Extension, forwarder::Locator},
+    node::{Inner, extension::Extension},
 };
 
 /// The placement of a node's entities.

@@ -25,11 +25,8 @@ use crate::{
         ClusterView, Member,
         state::{ClusterState, board},
     },
-    node::{
-        Inner,
-        actors::lookup::{LOOK_UP, Sought},
-        extension::Extension,
-    },
+    node::{Inner, extension::Extension},
+    operations::lookup::{LOOK_UP, Sought},
 };
 
 /// How long a former owner may take to answer, before it is asked again.

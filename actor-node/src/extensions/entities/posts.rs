@@ -16,16 +16,14 @@ use super::{
     table::Entities,
     transfer::{self, Part, Step, Transfer},
 };
-use crate::node::{
-    Inner, Node, PeerLink,
-    calls::{
+use crate::{
+    message::{
         arguments::{NodeDecoder, NodeEncoder},
-        failures::OwnCall,
-        operation::{Needs, Operation, Permission, Responder},
         passing::Passed,
     },
-    extension::Extension,
-    system::NodeHandler,
+    node::{Inner, Node, PeerLink, extension::Extension},
+    operations::operation::{Needs, Operation, Responder},
+    server::{failures::OwnCall, handler::NodeHandler, permission::Permission},
 };
 
 /// How long a node outside of the receiver's cluster looks for it. Then the attempt has failed.

@@ -8,11 +8,9 @@ use actor_entity::EntityId;
 use super::{names::label, placement::owner_of, table::Entities};
 use crate::{
     extensions::cluster::state::{ClusterState, board},
-    node::{
-        Inner, PeerLink,
-        calls::operation::{Needs, Operation, Permission, Responder},
-        extension::Extension,
-    },
+    node::{Inner, PeerLink, extension::Extension},
+    operations::operation::{Needs, Operation, Responder},
+    server::permission::Permission,
 };
 
 /// How long a member may take to answer. Its entities are passed again if they are still due.

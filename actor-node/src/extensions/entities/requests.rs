@@ -17,11 +17,13 @@ use super::{
     table::Entities,
     transfer::{self, Part, Step, Transfer},
 };
-use crate::node::{
-    Inner, Node, NodeStage, PeerLink,
-    actors::signals::STOP,
-    calls::operation::{Handler, Needs, Operation, Permission},
-    extension::Extension,
+use crate::{
+    node::{Inner, Node, NodeStage, PeerLink, extension::Extension},
+    operations::{
+        operation::{Handler, Needs, Operation},
+        signals::STOP,
+    },
+    server::permission::Permission,
 };
 
 /// Maximum number of keys in a page, and their length.

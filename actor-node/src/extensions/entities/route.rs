@@ -19,16 +19,18 @@ use super::{
     stopping::stop_entity,
     table::{Entities, table_name},
 };
-use crate::node::{
-    Inner, Node,
-    calls::{
+use crate::{
+    client::{
+        forwarder::{Locator, forward_call_with, forward_request},
         here::run_here,
-        passing::Passed,
         request::Request,
         send::{Replying, Sending, failed},
     },
-    extension::{Extension, Killing, Route},
-    forwarder::{Locator, forward_call_with, forward_request},
+    message::passing::Passed,
+    node::{
+        Inner, Node,
+        extension::{Extension, Killing, Route},
+    },
 };
 
 /// How long one attempt of an `exactly_once` call may wait for its entity. Its caller then has to check again that the

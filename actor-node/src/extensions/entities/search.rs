@@ -8,8 +8,7 @@ use std::{
 use actor_core::{ActorId, BoxFuture, Header, NodeId, SystemError};
 use actor_entity::EntityId;
 use actor_wire::{
-    forms,
-    forms::{ASK_THERE, ASK_THERE_IF_KNOWN},
+    forms::{self, ASK_THERE, ASK_THERE_IF_KNOWN},
     lock, now,
 };
 use tokio::time::sleep;
@@ -21,17 +20,12 @@ use super::{
     table::Entities,
 };
 use crate::{
+    actors::{freshness::TRUST_TIME, held::HeldActor},
+    client::forwarder::{Destination, Forwarder, Locator, RequestKind},
     extensions::cluster::{ClusterView, state::board},
-    node::{
-        Inner, Node,
-        actors::{
-            held::HeldActor,
-            lookup::{LOOK_UP, Sought},
-        },
-        calls::operation::NODE_INSTANCE,
-        extension::Extension,
-        forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
-    },
+    node::{Inner, Node, extension::Extension},
+    operation_names::NODE_INSTANCE,
+    operations::lookup::{LOOK_UP, Sought},
     weak_table::WeakTable,
 };
 

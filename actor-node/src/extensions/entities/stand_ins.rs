@@ -12,11 +12,8 @@ use tokio::time::sleep;
 use super::{names::can_stand_in, table::Entities};
 use crate::{
     extensions::cluster::state::board,
-    node::{
-        Inner,
-        actors::lookup::{LOOK_UP, Sought},
-        extension::Extension,
-    },
+    node::{Inner, extension::Extension},
+    operations::lookup::{LOOK_UP, Sought},
 };
 
 /// How often the news is repeated, and for how long it counts.

@@ -6,11 +6,12 @@ use actor_core::{ActorId, AnyLocal, BoxFuture, Header, StopTime, SystemError};
 use actor_entity::EntityId;
 
 use super::{guesses::release_found, names::moving, route::ask_at_entity, search::ask_behind, table::Entities};
-use crate::node::{
-    Inner, Node, PeerLink,
-    actors::signals::{self, STOP, STOP_AFTER_QUEUE},
-    calls::operation::{Handler, Responder},
-    extension::Extension,
+use crate::{
+    node::{Inner, Node, PeerLink, extension::Extension},
+    operations::{
+        operation::{Handler, Responder},
+        signals::{self, STOP, STOP_AFTER_QUEUE},
+    },
 };
 
 /// Asks an entity to stop, in order with this node's calls, and waits until it is unloaded.

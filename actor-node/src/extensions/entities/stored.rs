@@ -7,7 +7,10 @@ use actor_entity::{OpenPost, kind_of};
 use futures_util::{TryStreamExt as _, stream};
 
 use super::requests::{DELETE, DROP_POSTS, EXPORT, IMPORT, KEYS, KeyPage, Keys, POSTS, RETRY_POSTS, SENDERS};
-use crate::node::{Inner, Node, streams::streaming::Streaming};
+use crate::{
+    node::{Inner, Node},
+    streams::streaming::Streaming,
+};
 
 /// The number of keys in the first page. Later pages grow, because some stores go through all rows for each.
 const FIRST_PAGE: u32 = 256;

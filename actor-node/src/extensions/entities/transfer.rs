@@ -14,10 +14,7 @@ use actor_wire::lock;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::oneshot, time::timeout};
 
-use crate::node::{
-    PeerLink,
-    calls::operation::{Operation, Payload},
-};
+use crate::{message::payload::Payload, node::PeerLink, operations::operation::Operation};
 
 /// Maximum length of a request or an answer, and of all that are kept for one peer.
 pub(crate) const LENGTH_MAX: usize = 512 << 20;

@@ -12,14 +12,14 @@ use actor_wire::now;
 
 use self::table::{Foreign, ForeignActor, ForeignActors, ForeignCall};
 use crate::{
+    client::{
+        here::await_result,
+        request::Request,
+        send::{Reply, Sending},
+    },
+    message::encoded::Encoded,
     node::{
         Inner, Node,
-        calls::{
-            encoded::Encoded,
-            here::await_result,
-            request::Request,
-            send::{Reply, Sending},
-        },
         extension::{BeginCall, Extension, ExtensionMethod, FoundMethod, Route},
     },
     protocol::RemoteMethod,

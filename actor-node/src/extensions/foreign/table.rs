@@ -5,7 +5,8 @@ use std::{any::TypeId, sync::Arc};
 use actor_core::{ActorId, AnyRef, BoxFuture, CallError, MethodInfo, RemoteCall, SystemError};
 
 use crate::{
-    node::{Inner, Node, calls::encoded::Encoded, extension::Extension},
+    message::encoded::Encoded,
+    node::{Inner, Node, extension::Extension},
     weak_table::WeakTable,
 };
 

@@ -2,9 +2,9 @@
 
 use actor_core::{EncodeBuffer, SystemError};
 
-use crate::node::calls::{
-    operation::Payload,
+use crate::message::{
     passing::{Audience, noting_for},
+    payload::Payload,
 };
 
 /// Returns the text of an error as a guest would see it, without the addresses of backends and stores.

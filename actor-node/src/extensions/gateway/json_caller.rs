@@ -14,23 +14,20 @@ use actor_wire::{forms::Refusal, now};
 use bytes::Bytes;
 
 use crate::{
-    node::{
-        Inner, Node, PeerLink,
-        calls::{
-            arguments::{NodeDecoder, NodeEncoder},
-            encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport},
-            encoded_reply::{EncodedReply, EncodedResult},
-            error_policy::without_type,
-            request::Request,
-            send::Reply,
-        },
-        streams::{
-            remote::{Reading, list_length},
-            streaming::Streaming,
-        },
-        system::NodeHandler,
+    client::{request::Request, send::Reply},
+    message::{
+        arguments::{NodeDecoder, NodeEncoder},
+        encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport},
+        error_policy::without_type,
+        stream_list::list_length,
     },
+    node::{Inner, Node, PeerLink},
     protocol::ReplyBody,
+    server::{
+        encoded_reply::{EncodedReply, EncodedResult},
+        handler::NodeHandler,
+    },
+    streams::{remote::Reading, streaming::Streaming},
 };
 
 /// Returns `true` if a call in JSON is to be passed on as it is.

@@ -10,20 +10,20 @@ use actor_wire::{now, now_or_never};
 use tracing::Instrument as _;
 
 use super::json_caller::{call_in_json, takes_json};
-use crate::node::{
-    Inner, Node, NodeStage,
-    calls::{
+use crate::{
+    client::here::{EncodedCall, RunningCall},
+    intercept::names::ReachedAs,
+    message::{
         arguments::NodeDecoder,
         encoded::{Encoded, ErrorJudge, WrittenArguments},
-        failures::Served,
-        here::{EncodedCall, RunningCall},
         passing::Audience,
     },
-    intercept::{
+    node::{Inner, Node, NodeStage},
+    server::{
         entry::{LetIn, let_in},
-        names::ReachedAs,
+        failures::Served,
+        handler::NodeHandler,
     },
-    system::NodeHandler,
 };
 
 /// An actor without its type: one of this node that is registered under a name, or one of any node to which there is a

@@ -12,10 +12,9 @@ use super::{
 };
 use crate::{
     extensions::cluster::{Member, state::board},
-    node::{
-        Inner, Node,
-        calls::operation::{Needs, Operation, Permission},
-    },
+    node::{Inner, Node},
+    operations::operation::{Needs, Operation},
+    server::permission::Permission,
     snapshot::{DeadMember, Diagnosis, SnapshotRequest},
 };
 

@@ -6,11 +6,9 @@ use actor_core::{NodeId, SystemError};
 
 use super::snapshot::{Inspection, SNAPSHOT};
 use crate::{
-    node::{
-        Node,
-        calls::operation::{Needs, Operation, Permission},
-        extension::Extension as _,
-    },
+    node::{Node, extension::Extension as _},
+    operations::operation::{Needs, Operation},
+    server::permission::Permission,
     snapshot::{GatewayCounters, GatewayReport},
 };
 

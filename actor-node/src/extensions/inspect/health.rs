@@ -4,7 +4,8 @@ use super::overload::overload_problems;
 use crate::{
     extensions::{cluster::state::ClusterState, readiness::Readiness},
     health::{Problem, ProblemKind},
-    node::{Inner, Node, NodeStage, extension::Extension, link::abandoned},
+    link::abandoned,
+    node::{Inner, Node, NodeStage, extension::Extension},
 };
 
 impl Node {

@@ -15,7 +15,7 @@ use self::{
     sent_diagnosis::SentDiagnosis,
     snapshot::{INSPECT, Inspection, SNAPSHOT, details, snapshot_in_steps},
 };
-use crate::node::{calls::operation::Handler, extension::Extension};
+use crate::{node::extension::Extension, operations::operation::Handler};
 
 impl Extension for Inspection {
     fn operations(&self) -> Vec<Handler> {

@@ -4,7 +4,7 @@ use actor_core::{Code, CodecError, EncodeBuffer, Postcard};
 use bytes::Bytes;
 
 use crate::{
-    node::calls::operation::Payload,
+    message::payload::Payload,
     snapshot::{Diagnosis, DurationSnapshot, Histogram, RunningCalls, Side},
 };
 

@@ -11,11 +11,9 @@ use actor_transport::Address;
 use actor_wire::{Instant, lock, now, runtime::yield_now};
 
 use crate::{
-    node::{
-        Inner, Node, PeerLink,
-        calls::operation::{Needs, Operation, Permission},
-        extension::Extension,
-    },
+    node::{Inner, Node, PeerLink, extension::Extension},
+    operations::operation::{Needs, Operation},
+    server::permission::Permission,
     snapshot::{
         ActorDetails, ActorSummary, ConnectionSnapshot, ExitRecord, FailureRecord, Flow, GatewayCounters, NodeSnapshot,
         RunningMethod, SnapshotRequest, TypeSnapshot, WaitingCall,

@@ -13,7 +13,10 @@ use bytes::Bytes;
 
 use self::{outages::Outages, reports::Askers};
 use super::inspect::health::{is_ready, may_change_by_itself};
-use crate::node::{Inner, PeerLink, extension::Extension, forwarder::RENEWAL_TIME};
+use crate::{
+    actors::freshness::RENEWAL_TIME,
+    node::{Inner, PeerLink, extension::Extension},
+};
 
 /// The outages of a node, and the clients that have asked whether it is ready.
 #[derive(Default)]

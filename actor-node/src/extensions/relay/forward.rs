@@ -15,11 +15,10 @@ use super::{
     tunnel,
     tunnels::Tunnels,
 };
-use crate::node::{
-    Inner, PeerLink,
-    calls::operation::Responder,
+use crate::{
     connect::{accept::welcome_unlisted, terms::Terms},
-    extension::Extension,
+    node::{Inner, PeerLink, extension::Extension},
+    operations::operation::Responder,
 };
 
 /// Maximum number of nodes between the two ends of a tunnel.

@@ -17,13 +17,12 @@ use self::{
 use crate::{
     node::{
         Inner, PeerLink,
-        calls::{
-            operation::{Handler, NODE_INSTANCE},
-            reply::NodeReply,
-        },
         extension::{Dialing, Extension},
     },
+    operation_names::NODE_INSTANCE,
+    operations::operation::Handler,
     protocol::CloseReason,
+    server::reply::NodeReply,
 };
 
 impl Extension for Tunnels {

@@ -6,9 +6,11 @@ use actor_core::{CodecError, EncodeBuffer, NodeId, Postcard};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::node::{
-    PeerLink,
-    calls::operation::{Asking, Needs, Operation, Payload, Permission},
+use crate::{
+    message::payload::Payload,
+    node::PeerLink,
+    operations::operation::{Asking, Needs, Operation},
+    server::permission::Permission,
 };
 
 /// The node that passes a packet on checks the permission. The two ends of a tunnel need none.

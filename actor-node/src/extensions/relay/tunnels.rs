@@ -11,7 +11,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use super::packet::{Hops, TunnelNumber};
-use crate::node::calls::operation::Responder;
+use crate::operations::operation::Responder;
 
 /// Maximum number of packets from one end that the other end has not taken yet.
 pub(super) const PACKETS_MAX: usize = 8;

@@ -26,10 +26,10 @@ use super::{
     look_up::Pace,
     search::{Holder, Service},
 };
-use crate::node::{
-    PeerLink,
+use crate::{
     connect::{backoff, known_addresses::Endpoint},
-    runtimes::before,
+    node::PeerLink,
+    runtime::before,
 };
 
 /// One search through the addresses.

@@ -10,13 +10,18 @@ use super::{
     offer::{self, LOOK_UP_SERVICE},
     role::{Role, RoleKind},
 };
-use crate::extensions::readiness::reports::ServerReadiness;
-use crate::node::{
-    Node, PeerLink,
-    actors::lookup::{hashes_of, naming_type},
-    calls::{here::run_here, request::Request, send::Sending},
+use crate::{
+    actors::freshness::TRUST_TIME,
+    client::{
+        forwarder::{Destination, RequestKind},
+        here::run_here,
+        request::Request,
+        send::Sending,
+    },
     connect::{known_addresses::Endpoint, peers::Ownership},
-    forwarder::{Destination, RequestKind, TRUST_TIME},
+    extensions::readiness::reports::ServerReadiness,
+    node::{Node, PeerLink},
+    operations::lookup::{hashes_of, naming_type},
 };
 
 /// Pause after a look-up for which the server or its connection had no room.

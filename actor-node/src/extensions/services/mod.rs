@@ -25,19 +25,19 @@ use self::{
     search::Service,
 };
 use crate::{
+    actors::lent::KeepAlive,
+    client::{
+        forwarder::{Locator, forward_request},
+        request::Request,
+        send::{Sending, failed},
+    },
+    message::passing::{Passed, may_leave_node},
     node::{
         Inner, Node,
-        actors::lent::KeepAlive,
-        calls::{
-            operation::Handler,
-            passing::{Passed, may_leave_node},
-            reply::NodeReply,
-            request::Request,
-            send::{Sending, failed},
-        },
         extension::{Extension, Route, ShutdownStep},
-        forwarder::{Locator, forward_request},
     },
+    operations::operation::Handler,
+    server::reply::NodeReply,
     weak_table::WeakTable,
 };
 

@@ -4,14 +4,15 @@ use std::{pin::pin, sync::Arc};
 
 use actor_core::{ActorId, ResultHandler, SystemError};
 
-use crate::node::{
-    Inner, NodeStage, PeerLink,
-    actors::lookup::{LOOK_UP, registered},
-    calls::{
-        operation::{Handler, NODE_INSTANCE, Needs, Operation, Permission, Responder},
-        reply::NodeReply,
+use crate::{
+    node::{Inner, NodeStage, PeerLink},
+    operation_names::NODE_INSTANCE,
+    operations::{
+        lookup::{LOOK_UP, registered},
+        operation::{Handler, Needs, Operation, Responder},
     },
-    runtimes::before,
+    runtime::before,
+    server::{permission::Permission, reply::NodeReply},
 };
 
 /// The request of a client: the name, the hashes of methods of which the actor must have at least one, and whether the

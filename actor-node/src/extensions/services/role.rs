@@ -9,7 +9,7 @@ use actor_core::{ActorId, MethodInfo, NodeId, SystemError};
 use actor_transport::Address;
 use actor_wire::lock;
 
-use crate::node::{Inner, connect::closure::Closure};
+use crate::{connect::closure::Closure, node::Inner};
 
 /// The instance numbers in the ids of roles. Actors are counted from one, and do not get that far.
 const SERVICE_INSTANCE: u64 = 0x5e71 << 48;

@@ -18,10 +18,10 @@ use super::{
     offer::LEAVE_SERVICE,
     role::Role,
 };
-use crate::node::{
-    Inner, PeerLink,
+use crate::{
+    client::forwarder::{Destination, Forwarder, Locator, RequestKind},
     connect::backoff,
-    forwarder::{Destination, Forwarder, Locator, RequestKind},
+    node::{Inner, PeerLink},
 };
 
 /// How long only the former server is dialed after its connection was lost. Some round trips are added to this.

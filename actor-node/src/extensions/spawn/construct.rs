@@ -11,17 +11,14 @@ use super::{
     places::SpawnQuota,
 };
 use crate::{
+    message::arguments::NodeDecoder,
     node::{
         Inner, Node, PeerLink,
-        calls::{
-            arguments::NodeDecoder,
-            operation::{NODE_INSTANCE, Permission},
-            reply::NodeReply,
-        },
         extension::{Extension, ExtensionMethod, FoundMethod},
-        link::takeover,
     },
+    operation_names::NODE_INSTANCE,
     protocol::{CloseReason, RemoteMethod},
+    server::{permission::Permission, reply::NodeReply, takeover},
 };
 
 /// Maximum length of a name under which another node registers an actor here, in bytes.

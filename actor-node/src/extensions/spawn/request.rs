@@ -9,17 +9,11 @@ use actor_core::{
 
 use super::construct::{ReservedName, Wanted};
 use crate::{
+    client::{pending::PendingReply, request::Request, send::decode},
     extensions::cluster::{Member, Placement},
-    node::{
-        Inner, Node, NodeStage,
-        calls::{
-            arguments::{NodeDecoder, NodeEncoder},
-            operation::NODE_INSTANCE,
-            pending::PendingReply,
-            request::Request,
-            send::decode,
-        },
-    },
+    message::arguments::{NodeDecoder, NodeEncoder},
+    node::{Inner, Node, NodeStage},
+    operation_names::NODE_INSTANCE,
     protocol::ReplyBody,
     waiting::HandOver,
 };

@@ -32,7 +32,10 @@ use crate::{
         cluster::state::board,
         entities::{placement::owner_of, search::Whereabouts, table::Entities},
     },
-    node::{Inner, Node, calls::operation::Handler, connect::terms::Side, extension::Extension, runtimes::before},
+    link::origin::Side,
+    node::{Inner, Node, extension::Extension},
+    operations::operation::Handler,
+    runtime::before,
     weak_table::WeakTable,
 };
 

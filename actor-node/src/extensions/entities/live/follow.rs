@@ -7,7 +7,7 @@ use actor_core::{
     ThrownOf,
 };
 use actor_entity::{Cursor, Follower, UNLOADED};
-use actor_wire::{forms, forms::USER};
+use actor_wire::forms::{self, USER};
 use futures_util::{FutureExt as _, stream};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
@@ -19,10 +19,7 @@ use super::{
     audience::Audience,
     feed::{FeedState, Visit, is_transient},
 };
-use crate::{
-    Streaming,
-    node::{Node, runtimes::before},
-};
+use crate::{Streaming, node::Node, runtime::before};
 
 /// The maximum number of lines that are passed on after one check that the method still accepts its reader.
 const LINES_TOGETHER: usize = 256;

@@ -12,18 +12,15 @@ use super::watch::{METHODS_MAX, OWN_USER, Opened, Request, Update, WATCH, notice
 use crate::{
     Streaming,
     extensions::entities::{guest_methods::unlisted, lookup::number, table::Entities},
-    node::{
-        Node, PeerLink,
-        calls::{
-            admission::{UNKNOWN_METHOD, admit_subscription, renamed},
-            arguments::NodeDecoder,
-            failures::{Caller, Served},
-            operation::{Handler, ReadHeader},
-            reply::NodeReply,
-        },
-        extension::Extension,
-        guests::claims::SpeaksFor,
-        intercept::entry::let_in,
+    guests::claims::SpeaksFor,
+    message::arguments::NodeDecoder,
+    node::{Node, PeerLink, extension::Extension},
+    operations::operation::{Handler, ReadHeader},
+    server::{
+        admission::{UNKNOWN_METHOD, admit_subscription, renamed},
+        entry::let_in,
+        failures::{Caller, Served},
+        reply::NodeReply,
     },
 };
 

@@ -17,7 +17,8 @@ use super::{
     feed::{Feed, Visit, is_transient},
 };
 use crate::{
-    node::{Node, extension::Extension, runtimes::before},
+    node::{Node, extension::Extension},
+    runtime::before,
     weak_table::WeakTable,
 };
 

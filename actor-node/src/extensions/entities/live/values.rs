@@ -17,9 +17,9 @@ use bytes::Buf as _;
 use futures_util::{Stream, StreamExt as _, stream};
 
 use super::shared::{LiveRequest, LiveValue};
-use crate::node::{
-    Node,
-    calls::passing::{Passed, noting},
+use crate::{
+    message::passing::{Passed, noting},
+    node::Node,
 };
 
 /// The results of a method of an entity, now and after each change: see [`Call::live`](actor_core::Call::live).

@@ -18,16 +18,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Streaming,
+    client::intercepted::LeavingCall,
     extensions::entities::{names::moving, route::ask_at_entity, search::Whereabouts, table::Entities},
-    node::{
-        Inner, Node,
-        calls::{
-            arguments::NodeEncoder,
-            operation::{NODE_INSTANCE, Permission},
-        },
-        extension::Extension,
-        intercept::outgoing::LeavingCall,
-    },
+    message::arguments::NodeEncoder,
+    node::{Inner, Node, extension::Extension},
+    operation_names::NODE_INSTANCE,
+    server::permission::Permission,
 };
 
 /// A peer may watch an entity if it may call a method that it subscribes to.

@@ -9,7 +9,7 @@ use super::{
     cost::{Fading, Record, Tolerance, Verdict},
     random::Random,
 };
-use crate::node::forwarder::RequestKind;
+use crate::client::forwarder::RequestKind;
 
 /// In a large fleet, a call compares only this many servers that are not poor.
 const COMPARED_MAX: usize = 8;

@@ -11,16 +11,14 @@ use actor_wire::{Instant, after, later, now};
 
 use super::random::Random;
 use crate::{
-    extensions::services::causes::{not_reached, unanswered},
-    node::{
-        Inner, PeerLink,
-        connect::{
-            backoff,
-            balanced::{Purpose, Reached},
-            known_addresses::Endpoint,
-        },
-        forwarder::RENEWAL_TIME,
+    actors::freshness::RENEWAL_TIME,
+    connect::{
+        backoff,
+        balanced::{Purpose, Reached},
+        known_addresses::Endpoint,
     },
+    extensions::services::causes::{not_reached, unanswered},
+    node::{Inner, PeerLink},
 };
 
 /// While nothing changes, a client draws each server about once in this time.

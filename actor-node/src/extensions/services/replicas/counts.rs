@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, HashSet};
 use actor_core::NodeId;
 
 use crate::{
+    connect::known_addresses::Endpoint,
     extensions::services::Services,
-    node::{Inner, Node, connect::known_addresses::Endpoint, extension::Extension},
+    node::{Inner, Node, extension::Extension},
 };
 
 /// The servers of all references to replicas with one name.

@@ -16,16 +16,15 @@ use super::{
     schedule::Schedule,
 };
 use crate::{
+    actors::freshness::RENEWAL_TIME,
+    client::forwarder::RequestKind,
+    connect::{backoff, balanced::Reached, known_addresses::Endpoint},
     extensions::services::{
         causes::{main_cause, unanswered},
         look_up::{Answer, Pace},
         role::Role,
     },
-    node::{
-        PeerLink,
-        connect::{backoff, balanced::Reached, known_addresses::Endpoint},
-        forwarder::{RENEWAL_TIME, RequestKind},
-    },
+    node::PeerLink,
 };
 
 /// How often a host name is resolved.

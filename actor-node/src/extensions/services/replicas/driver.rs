@@ -27,14 +27,12 @@ use super::{
     release::close_when_unused,
 };
 use crate::{
+    actors::freshness::RENEWAL_TIME,
+    client::forwarder::{Destination, RequestKind, may_wait},
+    connect::{balanced::Reached, known_addresses::Endpoint},
     extensions::services::{Services, look_up::Pace, role::Role},
-    node::{
-        NodeStage,
-        connect::{balanced::Reached, known_addresses::Endpoint},
-        extension::Extension,
-        forwarder::{Destination, RENEWAL_TIME, RequestKind, may_wait},
-        runtimes::before,
-    },
+    node::{NodeStage, extension::Extension},
+    runtime::before,
     waiting::wait_for,
 };
 

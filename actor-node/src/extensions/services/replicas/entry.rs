@@ -11,11 +11,12 @@ use super::{
     schedule::Schedule,
 };
 use crate::{
+    connect::known_addresses::Endpoint,
     extensions::services::{
         look_up::{Answer, Pace},
         role::Role,
     },
-    node::{PeerLink, connect::known_addresses::Endpoint},
+    node::PeerLink,
 };
 
 /// How often the upkeep asks at an endpoint that has failed.

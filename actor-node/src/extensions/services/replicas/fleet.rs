@@ -18,11 +18,9 @@ use super::{
     random::Random,
 };
 use crate::{
+    client::forwarder::{Destination, RequestKind},
     extensions::services::role::Role,
-    node::{
-        PeerLink,
-        forwarder::{Destination, RequestKind},
-    },
+    node::PeerLink,
 };
 
 /// The upkeep ends this long after the last request.

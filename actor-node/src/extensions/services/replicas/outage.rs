@@ -5,7 +5,7 @@ use std::{collections::HashMap, sync::Mutex, time::Duration};
 use actor_core::{OneLine, SystemError};
 use actor_wire::{Instant, after, lock, now};
 
-use crate::node::connect::known_addresses::Endpoint;
+use crate::connect::known_addresses::Endpoint;
 
 /// How long a planned restart may take without a warning, and the pause between two warnings about one server.
 const QUIET_TIME: Duration = Duration::from_secs(60);

@@ -8,14 +8,12 @@ use actor_wire::runtime::{sleep, timeout};
 
 use super::behind::Drawn;
 use crate::{
+    connect::{backoff, known_addresses::Endpoint},
     extensions::services::{
         look_up::{Answer, BUSY_PAUSE, Pace},
         role::Role,
     },
-    node::{
-        Inner,
-        connect::{backoff, known_addresses::Endpoint},
-    },
+    node::Inner,
 };
 
 pub(super) enum Probe {

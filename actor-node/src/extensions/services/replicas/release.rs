@@ -6,11 +6,8 @@ use actor_wire::runtime::sleep;
 
 use crate::{
     extensions::services::Services,
-    node::{
-        NodeStage, PeerLink,
-        connect::terms::{MadeBy, Side},
-        extension::Extension as _,
-    },
+    link::origin::{MadeBy, Side},
+    node::{NodeStage, PeerLink, extension::Extension as _},
 };
 
 /// The pause before each check. A program may make a new reference to the same servers meanwhile.

@@ -10,15 +10,13 @@ use actor_wire::{Instant, OnDrop, after, forms::Refusal, now, now_or_never};
 
 use super::{cost::Verdict, directory::Wanted, driver::Replicas};
 use crate::{
-    extensions::services::look_up::send_to_holder,
-    node::{
-        calls::{
-            request::{KeptArguments, Request},
-            send::{Reply, Replying, Sending, failed},
-        },
+    client::{
         forwarder::{Destination, RequestKind, count_result},
-        runtimes::before,
+        request::{KeptArguments, Request},
+        send::{Reply, Replying, Sending, failed},
     },
+    extensions::services::look_up::send_to_holder,
+    runtime::before,
 };
 
 /// A caller that gives up within this time says nothing about the server.

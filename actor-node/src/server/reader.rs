@@ -1,0 +1,265 @@
+//! The task that receives data, one for each connection.
+
+use std::{
+    future::poll_fn,
+    sync::Arc,
+    task::{Poll, Waker},
+    time::Duration,
+};
+
+use actor_core::{wake_later, yield_now};
+use actor_transport::{__private::Carries, Receiver};
+use actor_wire::{Instant, now};
+use bytes::BytesMut;
+
+use super::reader_state::ReaderState;
+use crate::{
+    link::{shared_session::ReaderStage, uploads::Uploads},
+    node::PeerLink,
+    protocol::{CloseReason, Session},
+    server::{
+        serve::{self, AfterServing},
+        serving::ServingBudget,
+    },
+};
+
+/// A reader that has more to read lets other tasks run after this time, whatever it has read. Other connections,
+/// including new ones, wait for it.
+const TURN_TIME_MAX: Duration = Duration::from_micros(200);
+
+/// Why a task begins to read.
+#[derive(Clone, Copy, PartialEq)]
+enum ReaderStart {
+    NewConnection,
+    /// The former task was blocked while it served calls, so this one serves the rest of them first.
+    Takeover,
+}
+
+/// Starts the reader of a new connection. `rest` is what has arrived behind the handshake.
+pub(crate) fn start(link: &Arc<PeerLink>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) {
+    link.set_receiver(receiver);
+    spawn(ReaderState::new(link, rest, carries), ReaderStart::NewConnection);
+}
+
+/// Goes on reading in a new task, because a method blocks the thread of the old one.
+pub(crate) fn take_over(mut reader: Box<ReaderState>) {
+    let link = &reader.guard.link;
+    link.inner.runtimes.stalls.reader_blocked();
+    // The blocked task cannot end its turn, for which a newer session of the peer would wait.
+    link.session_order.end_turn();
+    reader.budget.spend();
+    spawn(reader, ReaderStart::Takeover);
+}
+
+fn spawn(reader: Box<ReaderState>, start: ReaderStart) {
+    let link = reader.guard.link.clone();
+    let task = link.inner.runtimes.serve(Box::pin(async move {
+        read(reader, start).await;
+    }));
+    link.set_reader(task.abort_handle());
+}
+
+/// Reads until the link ends, or until another task takes over. The result is always `None`: it only lets `?` end the
+/// task after a takeover.
+///
+/// Each pass of the loop processes the data that is there, wakes callers, serves requests, and then waits for more data.
+async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
+    // After a takeover, requests are left that have to be served before more data is processed.
+    let mut is_serving = start == ReaderStart::Takeover;
+    let link = &reader.guard.link.clone();
+    // Set when callers were woken for their replies, until the next read has returned.
+    let mut has_woken = false;
+    let mut turn = TimeSlice::begin();
+    if !is_serving {
+        // The calls of an earlier connection of this peer must not run after those of this one.
+        link.session_order.comes().await;
+    }
+    // The index of the next stream for large messages to retry. It starts over whenever the first stream receives data.
+    let mut next_retry = 0;
+    loop {
+        if is_serving || !reader.incoming().bytes.is_empty() {
+            let mut taken;
+            (reader, taken) = if is_serving { serve_turn(link, reader)? } else { take(link, reader)? };
+            is_serving = false;
+            let news = &mut reader.news;
+            // Also wake callers whose replies came before an invalid frame.
+            if !news.is_empty() {
+                // The reader of a stream can wait until all was read. Yielding to it would wake another thread.
+                if news.has_deliveries() {
+                    link.session.send_chunks(news);
+                    has_woken = true;
+                }
+                let callers = link.session.deliver(news, || link.inner.statistics.late_reply());
+                wake(link, callers).await;
+            }
+            while taken.is_ok() && !reader.serving.has_nothing() {
+                yield_now().await;
+                reader.budget.begin_turn();
+                (reader, taken) = serve_turn(link, reader)?;
+            }
+            if let Err(why) = taken {
+                link.end(&why);
+                // A peer that has left reports the last messages. A transport may take no more once its receiver is gone.
+                link.session.flush_now();
+                return None;
+            }
+            if reader.incoming().has_more || turn.is_over() {
+                link.session.send_chunks(&mut reader.news);
+                yield_now().await;
+                turn = TimeSlice::begin();
+            }
+            if reader.incoming().has_more {
+                continue;
+            }
+        }
+        let ReaderState { inputs: streams, stream, news, uploads, .. } = &mut *reader;
+        if stream.is_none() {
+            next_retry = 0;
+        }
+        // What has arrived on the first stream may be what a stream for large messages waits for, so retry those.
+        if let Some(offset) = streams.bulk.iter().skip(next_retry).position(|bulk| bulk.waits) {
+            *stream = Some(next_retry + offset);
+            next_retry += offset + 1;
+            continue;
+        }
+        next_retry = streams.bulk.len();
+        // Set if this task has let others run, which begins a new time slice.
+        let mut has_yielded = false;
+        let (received_on, received) = poll_fn(|cx| {
+            let received = if uploads.pauses(link, cx) { Poll::Pending } else { streams.poll_receive(cx) };
+            if received.is_pending() {
+                link.session.send_chunks(news);
+                has_yielded = true;
+            }
+            received
+        })
+        .await;
+        *stream = received_on;
+        // If more data is already there, the woken callers run first. Otherwise, they would wait until all of it is
+        // processed.
+        if has_woken && !has_yielded {
+            yield_now().await;
+            has_yielded = true;
+        }
+        has_woken = false;
+        if has_yielded {
+            turn = TimeSlice::begin();
+        }
+        // A read of 0 bytes is the end of the stream. If bytes are left over, it has ended in the middle of a frame.
+        let why = match received {
+            Ok(0) if streams.get(*stream).bytes.is_empty() => CloseReason::EndOfStream,
+            Ok(0) => CloseReason::Truncated,
+            Ok(_) => continue,
+            Err(error) => CloseReason::TransportError(error.to_string().into()),
+        };
+        let goodbye = link.session.peek(|session| session.goodbye_heard().cloned());
+        // Streams that are still open may have more data.
+        if why == CloseReason::EndOfStream {
+            streams.get(*stream).open = false;
+            if streams.main.open || (goodbye.is_some() && streams.bulk.iter().any(|bulk| bulk.open)) {
+                continue;
+            }
+        }
+        link.end(&goodbye.map_or(why, CloseReason::PeerGoodbye));
+        return None;
+    }
+}
+
+/// Passes what was read to the session, serves the peer's requests in it, and sends their replies in one write.
+///
+/// Callers whose replies have arrived run afterwards, and send their next calls themselves: see `SentBy::LastCaller`.
+fn take(link: &Arc<PeerLink>, mut reader: Box<ReaderState>) -> AfterServing {
+    let ReaderState { inputs, stream, serving, budget, news, uploads, .. } = &mut *reader;
+    let stream = *stream;
+    let incoming = inputs.get(stream);
+    *budget = ServingBudget::new();
+    link.has_arrived(budget.arrived);
+    let received = link.session.receive(news, |session| {
+        let received = session.receive_some(budget.arrived, stream, &mut incoming.bytes);
+        incoming.has_more = received == Ok(true);
+        let received = received.and_then(|_| keep_to_share(link, session, uploads));
+        incoming.waits = stream.is_some_and(|stream| session.bulk_waits(stream));
+        if session.is_quiet() && incoming.bytes.is_empty() {
+            // An idle connection keeps no large buffer.
+            incoming.bytes = BytesMut::new();
+        }
+        serving.take_events(session);
+        received
+    });
+    // A woken caller may immediately call an actor that its reply refers to.
+    serving.learn();
+    if serving.has_nothing() {
+        if news.has_chunks_late {
+            link.session.send_chunks(news);
+        }
+        return Some((reader, received));
+    }
+    if received.is_ok() { serve_turn(link, reader) } else { Some((reader, received)) }
+}
+
+/// Discards incomplete messages if the peer holds more of the node's memory than it may. Fails if that is not enough.
+fn keep_to_share(link: &PeerLink, session: &mut Session, uploads: &mut Uploads) -> Result<(), CloseReason> {
+    link.session.inbound.report(session.buffered_bytes());
+    uploads.note_read(link, session);
+    if link.session.inbound.is_used_up() || link.session.outbound.is_used_up() {
+        session.check_unread_answers()?;
+    }
+    if link.session.inbound.is_exceeded() { session.refuse_incomplete() } else { Ok(()) }
+}
+
+/// Serves what was read, or as much of it as fits into one turn.
+fn serve_turn(link: &Arc<PeerLink>, reader: Box<ReaderState>) -> AfterServing {
+    link.session.set_reader(ReaderStage::Serving);
+    let served = serve::serve(link, reader)?;
+    link.session.set_reader(ReaderStage::Reading);
+    Some(served)
+}
+
+/// Wakes the callers whose replies came in one read, all of them together, and has their next calls sent once they have
+/// run.
+///
+/// If a worker thread wakes tasks one by one, it wakes another worker for the first of them. That worker takes the
+/// task, finds no more, and sleeps again, and this repeats for later tasks. Tasks that yield are instead woken
+/// together, in reverse order, once the worker has run what was ready before. So this function wakes the callers as if
+/// each of them had yielded. The reader yields before all of them, and therefore runs last.
+///
+/// With one thread, they are simply woken in order. That saves the system call which tokio makes for tasks that yield.
+async fn wake(link: &PeerLink, callers: &mut Vec<Waker>) {
+    // One task may wait for several replies, as in `join_all`.
+    callers.dedup_by(|next, before| next.will_wake(before));
+    if let [caller] = &mut callers[..] {
+        caller.wake_by_ref();
+        callers.clear();
+        return;
+    }
+    link.session.set_reader(ReaderStage::Waking);
+    poll_fn(|cx| {
+        if callers.is_empty() {
+            return Poll::Ready(());
+        }
+        callers.push(cx.waker().clone());
+        if link.inner.runtimes.has_workers {
+            wake_later(callers.drain(..).rev());
+        } else {
+            for caller in callers.drain(..) {
+                caller.wake();
+            }
+        }
+        Poll::Pending
+    })
+    .await;
+    link.session.set_reader(ReaderStage::Reading);
+}
+
+/// The time since a reader last let other tasks run.
+struct TimeSlice(Instant);
+
+impl TimeSlice {
+    fn begin() -> Self {
+        Self(now())
+    }
+
+    fn is_over(&self) -> bool {
+        now().saturating_duration_since(self.0) > TURN_TIME_MAX
+    }
+}
