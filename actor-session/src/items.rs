@@ -35,7 +35,7 @@ pub struct OutgoingItems {
 
 /// The room for the next items of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ItemsRoom {
+pub struct ItemsPermit {
     /// Number of items.
     pub count: u32,
     /// Their length, in bytes. The last item may exceed it.
@@ -215,7 +215,7 @@ impl OutgoingStream {
     }
 
     /// Returns how many items and bytes may be sent next, or `None` if the credit for either is used up.
-    pub(crate) fn room(&self, limits: &Announced) -> Option<ItemsRoom> {
+    pub(crate) fn room(&self, limits: &Announced) -> Option<ItemsPermit> {
         // At most half of the initial or of the available credit, whichever is more. The rest can be used while the
         // reader returns the credit for these items.
         let available = self.count.available();
@@ -223,7 +223,7 @@ impl OutgoingStream {
         let bytes = self.bytes.available().min(limits.chunk_length_max.into());
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         let item_bytes_max = limits.message_length_max;
-        (count > 0 && bytes > 0).then_some(ItemsRoom { count, bytes, item_bytes_max })
+        (count > 0 && bytes > 0).then_some(ItemsPermit { count, bytes, item_bytes_max })
     }
 }
 

@@ -85,7 +85,7 @@ pub use self::{
         Announced, CLUSTER_NAME_LENGTH_MAX, HELLO_LENGTH_MAX, HelloConfig, NODE_NAME_LENGTH_MAX, PeerHello, Reject,
         VersionRange, feature,
     },
-    items::{InboundItems, ItemsRoom, OutgoingItems},
+    items::{InboundItems, ItemsPermit, OutgoingItems},
     methods::{MethodKey, RemoteMethod},
     secret::Secret,
     session::{Session, SessionStats},

@@ -16,11 +16,11 @@ const CLASSES: [u64; 4] = [4 << 10, 24 << 10, 128 << 10, 768 << 10];
 #[derive(Debug, Default)]
 pub(crate) struct QueuedItems {
     /// By class. Empty on a connection without streams.
-    rooms: Vec<Room>,
+    rooms: Vec<ClassQueue>,
 }
 
 #[derive(Debug, Default)]
-struct Room {
+struct ClassQueue {
     used: u64,
     /// The tasks that wait for `used` to fall, in order.
     waiting: Vec<Waker>,
@@ -61,8 +61,8 @@ impl QueuedItems {
         self.rooms.iter().map(|room| room.used).sum()
     }
 
-    fn room_for(&mut self, length: u64) -> Option<&mut Room> {
-        self.rooms.resize_with(const { CLASSES.len() + 1 }, Room::default);
+    fn room_for(&mut self, length: u64) -> Option<&mut ClassQueue> {
+        self.rooms.resize_with(const { CLASSES.len() + 1 }, ClassQueue::default);
         self.rooms.get_mut(CLASSES.partition_point(|longest| *longest < length))
     }
 }

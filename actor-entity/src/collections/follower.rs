@@ -29,18 +29,18 @@ pub const UNLOADED: SystemError = SystemError::ActorStopped { outcome: Outcome::
 const GONE: SystemError = SystemError::ActorStopped { outcome: Outcome::NotExecuted };
 
 /// The newest lines of a log, encoded once for all its followers. It is empty while there are none.
-pub(super) struct Tail<T>(OnceLock<(watch::Sender<Lines>, Encode<T>)>);
+pub(super) struct Tail<T>(OnceLock<(watch::Sender<TailEntries>, Encode<T>)>);
 
-type Encode<T> = fn(Cursor, &T, Option<PendingChange>) -> Arc<Line>;
+type Encode<T> = fn(Cursor, &T, Option<PendingChange>) -> Arc<TailEntry>;
 
-struct Lines {
+struct TailEntries {
     /// The position in the log of the first line.
     first: u64,
-    lines: VecDeque<Arc<Line>>,
+    lines: VecDeque<Arc<TailEntry>>,
     is_unloaded: bool,
 }
 
-struct Line {
+struct TailEntry {
     cursor: Cursor,
     bytes: Result<Bytes, CodecError>,
     /// Set if the line has references to actors: their system, and the names of the entities among them.
@@ -78,8 +78,8 @@ impl<T> Tail<T> {
     where
         T: Serialize + DeserializeOwned + 'static,
     {
-        let empty = || watch::Sender::new(Lines { first: end, lines: VecDeque::new(), is_unloaded: false });
-        let (tail, encode) = self.0.get_or_init(|| (empty(), Line::new::<T>));
+        let empty = || watch::Sender::new(TailEntries { first: end, lines: VecDeque::new(), is_unloaded: false });
+        let (tail, encode) = self.0.get_or_init(|| (empty(), TailEntry::new::<T>));
         let next = saved.map(|saved| {
             let next = end - saved.len() as u64;
             // The tail gets the older lines that only this follower needs. That is no news for the others.
@@ -105,7 +105,7 @@ impl<T> Drop for Tail<T> {
     }
 }
 
-impl Line {
+impl TailEntry {
     fn new<T: Serialize + DeserializeOwned + 'static>(
         cursor: Cursor,
         line: &T,
@@ -133,7 +133,7 @@ impl Line {
 
 /// The lines of a log from a cursor on: see [`Log::follow`](crate::Log::follow). An actor system makes its stream of this.
 pub struct Follower<T> {
-    tail: watch::Receiver<Lines>,
+    tail: watch::Receiver<TailEntries>,
     /// The position of the next line.
     next: Result<u64, CursorError>,
     lines: PhantomData<fn() -> T>,

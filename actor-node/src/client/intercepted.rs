@@ -22,8 +22,8 @@ use crate::{
         send::{Reply, Replying, Sending, count_failed_call, failed},
     },
     intercept::{
-        lines::{LAST_GATE, LineKey},
         passage::{Order, Passage},
+        queues::{GateKey, LAST_GATE},
     },
     node::{Inner, Node},
     runtime::runtime_has_ended,
@@ -82,11 +82,11 @@ pub(crate) fn send(node: Node, interceptors: Arc<Interceptors>, request: Request
     Box::pin(LeavingCall::of(passage, move |header| attempt(&node, &request, header), code_of, counted).run())
 }
 
-/// Returns the line of a request. Each reference has its own, so that its interceptors can call the same actor through another.
+/// Returns the queue of a request. Each reference has its own, so that its interceptors can call the same actor through another.
 fn order_of(inner: &Inner, interceptors: &Arc<Interceptors>, request: &Request<KeptArguments>) -> Order {
     let keeps_order = inner.extensions.route(&request.target).is_none_or(|route| route.keeps_order(&request.target));
     Order {
-        key: LineKey { actor: request.target, callers: Arc::as_ptr(interceptors).addr(), gate: LAST_GATE },
+        key: GateKey { actor: request.target, callers: Arc::as_ptr(interceptors).addr(), gate: LAST_GATE },
         waits: keeps_order && !request.method.is_urgent(),
         bytes: request.arguments.body.length() as u64,
     }

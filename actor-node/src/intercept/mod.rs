@@ -3,14 +3,14 @@
 //! | file | job |
 //! |---|---|
 //! | `passage.rs` | adds a call's turn and its time limit to its interceptors |
-//! | `lines.rs` | keeps the calls to one actor in order, while their interceptors run side by side |
+//! | `queues.rs` | keeps the calls to one actor in order, while their interceptors run side by side |
 //! | `names.rs` | the names by which interceptors know an actor |
 //!
 //! The client and the server each have an `intercepted.rs`, which uses these.
 
-pub(crate) mod lines;
 pub(crate) mod names;
 pub(crate) mod passage;
+pub(crate) mod queues;
 
 use std::sync::{
     Arc,
@@ -22,7 +22,7 @@ use actor_core::{
     ActorId, MethodInfo, MethodTypes,
 };
 
-use self::{lines::Lines, names::NameSources};
+use self::{names::NameSources, queues::GateQueues};
 use crate::node::{Inner, Node};
 
 /// The interceptors of a node, and the calls that are in them or in those of its references.
@@ -31,9 +31,9 @@ pub(crate) struct Intercepting {
     /// `None` if the node has no interceptors.
     of_node: Option<Arc<Interceptors>>,
     /// The calls of peers that have not reached their actors.
-    pub(crate) arriving: Arc<Lines>,
+    pub(crate) arriving: Arc<GateQueues>,
     /// The calls of references that have not left.
-    pub(crate) leaving: Arc<Lines>,
+    pub(crate) leaving: Arc<GateQueues>,
     /// The number of calls and messages whose interceptors a shutdown has to wait for.
     unfinished: AtomicUsize,
     pub(crate) name_sources: NameSources,

@@ -15,10 +15,10 @@ use actor_core::{
 use actor_wire::{later, now};
 use tracing::Span;
 
-use super::lines::{Earlier, LAST_GATE, LineKey, Lines, Place};
+use super::queues::{Earlier, GateKey, GateQueues, LAST_GATE, Place};
 use crate::node::Inner;
 
-/// How long a message without a deadline may wait as the first in its line. Otherwise an interceptor that hangs would block the
+/// How long a message without a deadline may wait as the first in its queue. Otherwise an interceptor that hangs would block the
 /// sender forever.
 const MESSAGE_WAIT_MAX: Duration = Duration::from_secs(60);
 
@@ -55,10 +55,10 @@ struct Turn {
     places: Vec<Place>,
 }
 
-/// The line at the last gate, in which a call takes a place if it has to wait.
+/// The queue at the last gate, in which a call takes a place if it has to wait.
 #[derive(Clone, Copy)]
 pub(crate) struct Order {
-    pub(crate) key: LineKey,
+    pub(crate) key: GateKey,
     /// `false` if the call may overtake earlier ones. It takes a place all the same, because other requests wait for it.
     pub(crate) waits: bool,
     /// The length of its arguments.
@@ -71,7 +71,7 @@ impl Passage {
     pub(crate) fn new(inner: &Arc<Inner>, call: InterceptedCall, header: Header, order: Option<Order>) -> Self {
         let is_served = call.is_served();
         let turn = order.map(|order| {
-            let earlier = if order.waits { lines_of(inner, is_served).earlier(&order.key) } else { None };
+            let earlier = if order.waits { queues_of(inner, is_served).earlier(&order.key) } else { None };
             Turn { order, earlier, gate: 1, places: Vec::new() }
         });
         let span =
@@ -175,27 +175,28 @@ impl Passage {
     fn advance_turn(&mut self, cx: &Context<'_>) -> bool {
         let Some(turn) = &mut self.turn else { return true };
         let Some(earlier) = turn.earlier else { return true };
-        let lines = lines_of(&self.inner, self.is_served);
+        let queues = queues_of(&self.inner, self.is_served);
         let count = self.interception.call().interceptors.count();
-        while turn.gate < count && lines.are_left(&LineKey { gate: turn.gate, ..turn.order.key }, earlier, cx.waker()) {
+        while turn.gate < count && queues.are_left(&GateKey { gate: turn.gate, ..turn.order.key }, earlier, cx.waker())
+        {
             turn.gate += 1;
         }
         self.interception.set_turn(turn.gate - 1);
-        if turn.gate >= count && lines.are_left(&turn.order.key, earlier, cx.waker()) {
+        if turn.gate >= count && queues.are_left(&turn.order.key, earlier, cx.waker()) {
             turn.earlier = None;
         }
         turn.earlier.is_none()
     }
 
-    /// Keeps a place at each gate behind the interceptor that the call has entered, unless it has left its lines.
+    /// Keeps a place at each gate behind the interceptor that the call has entered, unless it has left its queues.
     fn take_places(&mut self, entered: usize) {
         let Some(Turn { order, places, .. }) = &mut self.turn else { return };
         if places.is_empty() {
-            let lines = lines_of(&self.inner, self.is_served);
+            let queues = queues_of(&self.inner, self.is_served);
             let inner_gates = entered.saturating_add(1)..self.interception.call().interceptors.count();
             // The last gate comes last, so that a call which finds that place waits for the others, too.
-            places.extend(inner_gates.map(|gate| lines.join(LineKey { gate, ..order.key }, 0)));
-            places.push(lines.join(order.key, order.bytes));
+            places.extend(inner_gates.map(|gate| queues.join(GateKey { gate, ..order.key }, 0)));
+            places.push(queues.join(order.key, order.bytes));
         }
         places.retain(|place| place.gate() > entered || place.gate() == LAST_GATE);
     }
@@ -258,6 +259,6 @@ async fn error_after(inner: &Inner, wait: impl Future<Output = ()>, late: System
 }
 
 #[inline]
-fn lines_of(inner: &Inner, is_served: bool) -> &Arc<Lines> {
+fn queues_of(inner: &Inner, is_served: bool) -> &Arc<GateQueues> {
     if is_served { &inner.intercepting.arriving } else { &inner.intercepting.leaving }
 }

@@ -1,14 +1,15 @@
 //! The memory limit that all connections of a node share.
 
-mod line;
+mod queue;
 
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
 };
 
-use self::line::Line;
-pub(crate) use self::line::{Parked, Reservation, patience};
+use self::queue::ReservationQueue;
+
+pub(crate) use self::queue::{Parked, Reservation, patience};
 
 /// Bytes that a connection may always hold. Smaller amounts are not worth a comparison with other connections.
 const SMALL: u64 = 16 * 1024;
@@ -26,7 +27,7 @@ pub(crate) struct Memory {
     used: AtomicU64,
     /// Number of connections that hold more than 16 KiB.
     holders: AtomicU64,
-    line: Line,
+    queue: ReservationQueue,
 }
 
 /// One connection's share of the node's memory, freed on drop.
@@ -51,7 +52,12 @@ pub(crate) enum Reported {
 
 impl Memory {
     pub(crate) fn new(limit: u64) -> Arc<Self> {
-        Arc::new(Self { limit, used: AtomicU64::new(0), holders: AtomicU64::new(0), line: Line::default() })
+        Arc::new(Self {
+            limit,
+            used: AtomicU64::new(0),
+            holders: AtomicU64::new(0),
+            queue: ReservationQueue::default(),
+        })
     }
 
     pub(crate) fn share(self: &Arc<Self>) -> Arc<MemoryShare> {
@@ -71,7 +77,7 @@ impl Memory {
 
     /// Returns how much of `used` does not belong to messages that wait for room.
     fn active(&self, used: u64) -> u64 {
-        used.saturating_sub(self.line.parked.load(Ordering::Relaxed))
+        used.saturating_sub(self.queue.parked.load(Ordering::Relaxed))
     }
 
     /// Returns what each of this many connections may hold when memory is short.
@@ -134,7 +140,7 @@ impl MemoryShare {
     /// Frees bytes that were taken.
     pub(crate) fn give_back(&self, bytes: u64) {
         self.change(bytes.wrapping_neg());
-        self.memory.line.note_freed();
+        self.memory.queue.note_freed();
     }
 
     /// Records how many bytes the session holds now, even if the connection may not hold that many. Only one task at a
@@ -147,7 +153,7 @@ impl MemoryShare {
             self.reported.store(bytes, Ordering::Relaxed);
             self.change(bytes.wrapping_sub(reported));
             if bytes < reported {
-                self.memory.line.note_freed();
+                self.memory.queue.note_freed();
             }
             if bytes < reported || reported < SMALL {
                 return Reported::Moved;

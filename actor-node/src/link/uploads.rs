@@ -25,10 +25,10 @@ pub(crate) struct Uploads(Option<Box<Upload>>);
 struct Upload {
     /// The bytes that were still to come at the latest read.
     left: u64,
-    room: Room,
+    permit: UploadPermit,
 }
 
-enum Room {
+enum UploadPermit {
     Awaited(Wait),
     Reserved(Reservation),
     /// The connection is refused as soon as it holds more than its part.
@@ -65,22 +65,22 @@ impl Uploads {
         // If more is left than before, another message has begun.
         self.0.take_if(|upload| incomplete.left > upload.left);
         let upload = self.0.get_or_insert_with(|| {
-            let room = ask_for_room(share, incomplete.received, incomplete.left, incomplete.deadline_if_alone);
+            let permit = ask_for_room(share, incomplete.received, incomplete.left, incomplete.deadline_if_alone);
             // The arguments take memory once more when they are decoded.
-            share.set_allowance(if matches!(room, Room::Denied) { 0 } else { 2 * window });
-            Box::new(Upload { left: incomplete.left, room })
+            share.set_allowance(if matches!(permit, UploadPermit::Denied) { 0 } else { 2 * window });
+            Box::new(Upload { left: incomplete.left, permit })
         });
         upload.left = incomplete.left;
-        match &mut upload.room {
-            Room::Awaited(wait) => {
+        match &mut upload.permit {
+            UploadPermit::Awaited(wait) => {
                 wait.parked.set(incomplete.received);
                 wait.pause = pause_of(session).map(|time| Box::pin(sleep(time)) as BoxFuture<'static, ()>);
             }
-            Room::Reserved(reservation) => {
+            UploadPermit::Reserved(reservation) => {
                 reservation.shrink_to(incomplete.left);
                 share.note_progress();
             }
-            Room::Denied => {}
+            UploadPermit::Denied => {}
         }
     }
 
@@ -94,12 +94,12 @@ impl Uploads {
 impl Upload {
     #[cold]
     fn pauses(&mut self, link: &PeerLink, cx: &mut Context<'_>) -> bool {
-        let Room::Awaited(wait) = &mut self.room else { return false };
+        let UploadPermit::Awaited(wait) = &mut self.permit else { return false };
         match wait.turn.as_mut().poll(cx) {
-            Poll::Ready(Some(reservation)) => self.room = Room::Reserved(reservation),
+            Poll::Ready(Some(reservation)) => self.permit = UploadPermit::Reserved(reservation),
             Poll::Ready(None) => {
                 link.session.inbound.set_allowance(0);
-                self.room = Room::Denied;
+                self.permit = UploadPermit::Denied;
             }
             Poll::Pending => {
                 wait.pause.take_if(|pause| !link.may_be_held_up() || pause.as_mut().poll(cx).is_ready());
@@ -110,11 +110,16 @@ impl Upload {
     }
 }
 
-/// A peer's only call waits for most of its time. A peer with further requests waits only while the line moves, because those wait, too.
-fn ask_for_room(share: &Arc<MemoryShare>, received: u64, left: u64, deadline_if_alone: Option<Instant>) -> Room {
-    let Some(parked) = share.park(received) else { return Room::Denied };
+/// A peer's only call waits for most of its time. A peer with further requests waits only while the queue moves, because those wait, too.
+fn ask_for_room(
+    share: &Arc<MemoryShare>,
+    received: u64,
+    left: u64,
+    deadline_if_alone: Option<Instant>,
+) -> UploadPermit {
+    let Some(parked) = share.park(received) else { return UploadPermit::Denied };
     if let Some(reservation) = share.try_reserve(left, received) {
-        return Room::Reserved(reservation);
+        return UploadPermit::Reserved(reservation);
     }
     let share = share.clone();
     let turn = Box::pin(async move {
@@ -124,7 +129,7 @@ fn ask_for_room(share: &Arc<MemoryShare>, received: u64, left: u64, deadline_if_
             None => before(pin!(share.standstill()), reservation).await,
         }
     });
-    Room::Awaited(Wait { parked, turn, pause: None })
+    UploadPermit::Awaited(Wait { parked, turn, pause: None })
 }
 
 /// Returns how long the reader may pause. It must not while this node waits for replies, or for reports of its own chunks.

@@ -19,7 +19,7 @@ use super::encoded::EncodedItems;
 use crate::{
     actors::lent::KeepAlive,
     node::{Node, PeerLink},
-    protocol::{ItemsRoom, OutgoingItems},
+    protocol::{ItemsPermit, OutgoingItems},
 };
 
 /// How long items wait for further ones that are sent together with them.
@@ -91,7 +91,7 @@ pub(crate) trait ItemSource: Send {
 /// comparisons: with `next_look`, and with `unchecked`.
 pub(crate) struct ItemBatch {
     items: OutgoingItems,
-    room: ItemsRoom,
+    room: ItemsPermit,
     /// The length of the complete items, in bytes.
     length: usize,
     /// An offset in the message. An item that ends before it is not too long, and leaves room for another one.
@@ -110,7 +110,7 @@ impl ItemBatch {
         items: &mut OutgoingItems,
         source: &mut dyn ItemSource,
         cx: &mut Context<'_>,
-        room: ItemsRoom,
+        room: ItemsPermit,
         began: Instant,
         long_items: &mut Option<Vec<Range<usize>>>,
     ) -> Result<Poll<()>, Option<Box<str>>> {

@@ -28,7 +28,7 @@ use crate::{
         passing::{Audience, ItemBatch, ItemSource, Passed, noting_for},
     },
     node::Inner,
-    protocol::{ItemsRoom, OutgoingItems},
+    protocol::{ItemsPermit, OutgoingItems},
     streams::failure::report_failures,
 };
 
@@ -267,7 +267,7 @@ impl Stream for ReturnedItems {
         let mut items = OutgoingItems::default();
         items.body.set_json(is_json);
         items.body.set_for_gateway(is_for_gateway);
-        let room = ItemsRoom { count: 1, bytes: u64::MAX, item_bytes_max: u64::MAX };
+        let room = ItemsPermit { count: 1, bytes: u64::MAX, item_bytes_max: u64::MAX };
         let mut passed = None;
         let polled = noting_for(audience, &mut passed, || {
             ItemBatch::fill(&mut items, &mut **source, cx, room, now(), &mut None)

@@ -25,8 +25,8 @@ use super::{
 };
 use crate::{
     intercept::{
-        lines::{LAST_GATE, LineKey},
         passage::{Order, Passage},
+        queues::{GateKey, LAST_GATE},
     },
     node::PeerLink,
     server::{
@@ -97,7 +97,7 @@ pub(crate) fn intercept(
     // The call's number may be that of one name, or of an entity. Only the actor's own id leads to all its names, and to its key.
     let target = actor.map_or(ActorId::new(inner.id, call.instance), |actor| *actor.actor_id());
     let waits = is_paced || (!method.is_urgent() && actor.is_none_or(|actor| actor.keeps_order()));
-    let order = Order { key: link.line_of(call.instance), waits, bytes: 0 };
+    let order = Order { key: link.queue_of(call.instance), waits, bytes: 0 };
     let types = callee.as_ref().ok().map(|callee| callee.types);
     let described = inner.served_call(target, method, types, call.arguments_length());
     let mut passage = Passage::new(inner, described, mem::take(&mut call.header), Some(order));
@@ -241,7 +241,7 @@ impl WaitingCall {
     /// If the peer may not take up the memory for its arguments.
     fn prepare_wait(&mut self, link: &PeerLink) -> Result<(), SystemError> {
         let call = &mut self.call;
-        // The task must not run the method itself: if that blocked, no later call could leave the line.
+        // The task must not run the method itself: if that blocked, no later call could leave the queue.
         call.inline = false;
         self.is_for_name = link.inner.kept.is_name_number(call.instance);
         // Short arguments must not keep their read buffer alive, which is not counted.
@@ -308,20 +308,21 @@ impl PeerLink {
     /// Returns `true` if calls or messages of the peer wait on their way to this actor.
     #[inline(always)]
     pub(crate) fn has_waiting_calls(&self, instance: u64) -> bool {
-        let lines = &self.inner.intercepting.arriving;
-        !lines.are_empty() && lines.earlier(&self.line_of(instance)).is_some()
+        let queues = &self.inner.intercepting.arriving;
+        !queues.are_empty() && queues.earlier(&self.queue_of(instance)).is_some()
     }
 
     /// Calls `serve` when the peer's earlier calls to this actor have left the interceptors. Later calls wait for it.
     pub(crate) fn in_turn(self: &Arc<Self>, instance: u64, serve: impl FnOnce(&Arc<Self>) + Send + 'static) {
-        let lines = &self.inner.intercepting.arriving;
-        let key = self.line_of(instance);
-        let Some(earlier) = lines.earlier(&key) else { return serve(self) };
-        let place = lines.join(key, 0);
+        let queues = &self.inner.intercepting.arriving;
+        let key = self.queue_of(instance);
+        let Some(earlier) = queues.earlier(&key) else { return serve(self) };
+        let place = queues.join(key, 0);
         let link = self.clone();
         self.inner.runtimes.run(Box::pin(async move {
-            let lines = &link.inner.intercepting.arriving;
-            poll_fn(|cx| if lines.are_left(&key, earlier, cx.waker()) { Poll::Ready(()) } else { Poll::Pending }).await;
+            let queues = &link.inner.intercepting.arriving;
+            poll_fn(|cx| if queues.are_left(&key, earlier, cx.waker()) { Poll::Ready(()) } else { Poll::Pending })
+                .await;
             serve(&link);
             drop(place);
         }));
@@ -330,15 +331,15 @@ impl PeerLink {
     /// Returns a future that waits until the calls to these actors have left the interceptors, which the peer has sent so far.
     /// Returns `None` if there are none.
     pub(crate) fn calls_passed(&self, instances: RangeInclusive<u64>) -> Option<impl Future<Output = ()> + use<>> {
-        let first = self.line_of(*instances.start()).actor;
-        let last = self.line_of(*instances.end()).actor;
+        let first = self.queue_of(*instances.start()).actor;
+        let last = self.queue_of(*instances.end()).actor;
         self.inner.intercepting.arriving.passed(first..=last)
     }
 
-    /// Returns the line of the peer's calls to an actor. It outlasts the connection, because accepted messages do.
-    fn line_of(&self, instance: u64) -> LineKey {
+    /// Returns the queue of the peer's calls to an actor. It outlasts the connection, because accepted messages do.
+    fn queue_of(&self, instance: u64) -> GateKey {
         // A guest can claim any node id.
         let caller = self.guest.as_ref().map_or(self.peer(), |guest| guest.alias);
-        LineKey { actor: ActorId::new(caller, instance), callers: 0, gate: LAST_GATE }
+        GateKey { actor: ActorId::new(caller, instance), callers: 0, gate: LAST_GATE }
     }
 }

@@ -31,7 +31,7 @@ use crate::{
         stream_list::{in_list, is_stream_list},
     },
     node::PeerLink,
-    protocol::{InboundItems, ItemsRoom, OutgoingItems, Session},
+    protocol::{InboundItems, ItemsPermit, OutgoingItems, Session},
 };
 
 /// Number of batches of items that are sent together.
@@ -222,7 +222,7 @@ impl ItemSender {
     }
 
     /// Takes items that are ready, as many as there is room for.
-    fn fill(&mut self, cx: &mut Context<'_>, mut room: ItemsRoom, now: Instant) -> Poll<()> {
+    fn fill(&mut self, cx: &mut Context<'_>, mut room: ItemsPermit, now: Instant) -> Poll<()> {
         // The names of entities follow the items, and have to fit into a message with them.
         room.bytes = room.bytes.min(room.item_bytes_max.div_ceil(8));
         let Self { source, items, link, .. } = self;

@@ -10,7 +10,7 @@ use crate::{
     close::CloseReason,
     errors,
     frame::{Frame, FrameError, ITEMS_END},
-    items::{GROWTH_MAX, InboundItems, IncomingStream, ItemsHead, ItemsRoom, OutgoingItems, OutgoingStream, cost},
+    items::{GROWTH_MAX, InboundItems, IncomingStream, ItemsHead, ItemsPermit, OutgoingItems, OutgoingStream, cost},
     lanes::{LaneKey, MessageKind},
     message_buffer,
     payload::{Payload, plain_length},
@@ -46,7 +46,7 @@ impl Session {
         stream: u64,
         items: &mut OutgoingItems,
         waker: &Waker,
-    ) -> Poll<Option<ItemsRoom>> {
+    ) -> Poll<Option<ItemsPermit>> {
         let can_send = self.is_attached() && self.failed.is_none();
         let Some(sending) = self.streams.sending.get_mut(&stream).filter(|sending| !sending.is_over()) else {
             return Poll::Ready(None);

@@ -11,7 +11,7 @@ use super::{
     pair::{Pair, node},
     raw::Raw,
 };
-use crate::{ChunkOf, CloseReason, Frame, InboundItems, ItemsRoom, OutgoingItems, limits::Limits};
+use crate::{ChunkOf, CloseReason, Frame, InboundItems, ItemsPermit, OutgoingItems, limits::Limits};
 
 fn items(count: u32, length: usize) -> OutgoingItems {
     let mut body = EncodeBuffer::new();
@@ -36,7 +36,7 @@ impl Pair {
         assert_eq!(self.client.session.open_items(self.now), Ok(stream));
     }
 
-    fn send_items(&mut self, stream: u64, items: &mut OutgoingItems) -> Poll<Option<ItemsRoom>> {
+    fn send_items(&mut self, stream: u64, items: &mut OutgoingItems) -> Poll<Option<ItemsPermit>> {
         self.client.session.poll_send_items(self.now, stream, items, Waker::noop())
     }
 

@@ -17,10 +17,10 @@ use super::{
 use crate::ledger::journal::{Journal, LedgerEntry, Part};
 
 /// Maximum number of open posts, and of the bytes of their arguments.
-const LIMITS: Room = Room { count: 1000, bytes: 1 << 20 };
+const LIMITS: Usage = Usage { count: 1000, bytes: 1 << 20 };
 /// The limits for a method that runs as a post, or as the reply method of one. Such a method removes an open post when
 /// it ends, here or at the post's sender. So these limits only stop a program that posts without end.
-const POSTED_LIMITS: Room = Room { count: 1_000_000, bytes: 256 << 20 };
+const POSTED_LIMITS: Usage = Usage { count: 1_000_000, bytes: 256 << 20 };
 /// What a lane or a post takes in a row beside its address and its values.
 const OVERHEAD: usize = 32;
 /// Why a post has no result if its receiver has none. The receiver removes it only after the sender has confirmed it.
@@ -36,7 +36,7 @@ pub(crate) struct Outbox {
     #[serde(skip)]
     numbers: Numbers,
     #[serde(skip)]
-    used: Room,
+    used: Usage,
     /// The last slot of a lane or a delayed post.
     #[serde(skip)]
     slot: u64,
@@ -52,7 +52,7 @@ pub(crate) struct Outbox {
 
 /// A number of open posts, including those that wait for their reply methods, and the bytes of their arguments.
 #[derive(Debug, Default, Clone, Copy)]
-struct Room {
+struct Usage {
     count: usize,
     bytes: usize,
 }
@@ -87,7 +87,7 @@ impl Outbox {
     /// Rebuilds what is not stored, after the posts were read: the counts, the slots, and the numbers in use. Every
     /// lane then counts as one that may need a task.
     pub(crate) fn loaded(&mut self) {
-        let mut used = Room::default();
+        let mut used = Usage::default();
         for (.., call, reply) in self.all() {
             used.count += 1;
             used.bytes += call.into_iter().chain(reply).map(|values| values.bytes.len()).sum::<usize>();
@@ -167,7 +167,7 @@ impl Outbox {
     /// Checks that there is room for `count` more posts with so many bytes. `is_posted` is `true` if the method that
     /// makes them runs as a post, or as the reply method of one.
     pub(crate) fn check_room(&self, count: usize, bytes: usize, is_posted: bool) -> Result<(), SystemError> {
-        let Room { count: count_max, bytes: bytes_max } = if is_posted { POSTED_LIMITS } else { LIMITS };
+        let Usage { count: count_max, bytes: bytes_max } = if is_posted { POSTED_LIMITS } else { LIMITS };
         let count = self.used.count + count;
         let bytes = self.used.bytes + bytes;
         let what = if count > count_max {

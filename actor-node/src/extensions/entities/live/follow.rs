@@ -142,14 +142,18 @@ where
         }
     }
 
-    /// Returns the next line, for a method that may refuse its reader. Lines are read into `accepted`, and passed on
+    /// Returns the next line, for a method that may refuse its reader. TailEntries are read into `accepted`, and passed on
     /// only after another call of the method has succeeded. A commit without a line causes such a call, too.
-    async fn next_accepted(&mut self, entries: &mut Entries<T>, accepted: &mut VecDeque<Line<T>>) -> Option<Line<T>> {
+    async fn next_accepted(
+        &mut self,
+        entries: &mut Entries<T>,
+        accepted: &mut VecDeque<FollowedEntry<T>>,
+    ) -> Option<FollowedEntry<T>> {
         while accepted.is_empty() {
             let heeds_commits = true;
             match self.read(entries, heeds_commits).await {
-                LogEvent::Line(Ok(line)) => accepted.push_back(Ok(line)),
-                LogEvent::Line(error) => return Some(error),
+                LogEvent::FollowedEntry(Ok(line)) => accepted.push_back(Ok(line)),
+                LogEvent::FollowedEntry(error) => return Some(error),
                 LogEvent::End => return None,
                 LogEvent::Commit => {}
             }
@@ -176,9 +180,9 @@ where
     }
 
     /// Returns the next line, for a method that cannot refuse its reader.
-    async fn next(&mut self, entries: &mut Entries<T>) -> Option<Line<T>> {
+    async fn next(&mut self, entries: &mut Entries<T>) -> Option<FollowedEntry<T>> {
         let heeds_commits = false;
-        if let LogEvent::Line(line) = self.read(entries, heeds_commits).await { Some(line) } else { None }
+        if let LogEvent::FollowedEntry(line) = self.read(entries, heeds_commits).await { Some(line) } else { None }
     }
 
     /// Waits for the next line, and opens the stream again if it is stale or has failed transiently.
@@ -209,7 +213,7 @@ where
                     if let Ok((cursor, _)) = &line {
                         (self.set_cursor)(&mut self.query, *cursor);
                     }
-                    return LogEvent::Line(line);
+                    return LogEvent::FollowedEntry(line);
                 }
                 Some(None) => return LogEvent::End,
                 None if is_commit => return LogEvent::Commit,
@@ -217,7 +221,7 @@ where
             }
             *entries = match self.reopen().await {
                 Ok(entries) => entries,
-                Err(error) => return LogEvent::Line(Err(error)),
+                Err(error) => return LogEvent::FollowedEntry(Err(error)),
             };
         }
     }
@@ -234,11 +238,11 @@ where
     }
 }
 
-type Line<T> = Result<(Cursor, T), SystemError>;
+type FollowedEntry<T> = Result<(Cursor, T), SystemError>;
 
 /// What has ended the wait for a line.
 enum LogEvent<T> {
-    Line(Line<T>),
+    FollowedEntry(FollowedEntry<T>),
     End,
     /// The entity has changed, and there is no new line yet.
     Commit,

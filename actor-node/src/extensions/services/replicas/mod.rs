@@ -16,7 +16,7 @@
 //! | `outage.rs`, `counts.rs` | report the servers that are down, in the log and in the metrics |
 //!
 //! Requests have no order, so they need no forwarder: each caller sends its own. To a server, replicas are clients of a
-//! service. So its promise to accept one-way messages during a shutdown covers them (`forwarder/promise.rs`).
+//! service. So its promise to accept one-way messages during a shutdown covers them (`server/promise.rs`).
 
 mod balancer;
 mod behind;

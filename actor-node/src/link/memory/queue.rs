@@ -1,7 +1,7 @@
-//! The line in which connections wait for room for one large message each.
+//! The queue in which connections wait for room for one large message each.
 //!
 //! A connection reserves the room before the message takes it: before it reads an upload (`link/uploads.rs`), or before it
-//! decompresses one (`intercept/preparation.rs`). Reservations keep the memory below the half at which connections are refused.
+//! decompresses one (`server/preparation.rs`). Reservations keep the memory below the half at which connections are refused.
 
 use std::{
     sync::{
@@ -17,11 +17,11 @@ use tokio::sync::Notify;
 use super::MemoryShare;
 use crate::waiting::wait_for;
 
-/// The line stands still if no message has made progress for this long.
+/// The queue stands still if no message has made progress for this long.
 const STANDSTILL: Duration = Duration::from_millis(800);
 
 #[derive(Debug, Default)]
-pub(super) struct Line {
+pub(super) struct ReservationQueue {
     /// Held by the first connection. The others get it in the order in which they have come.
     first: tokio::sync::Mutex<()>,
     /// Wakes the first connection.
@@ -54,7 +54,7 @@ pub(crate) struct Parked {
     bytes: u64,
 }
 
-impl Line {
+impl ReservationQueue {
     #[inline]
     pub(super) fn note_freed(&self) {
         if self.waiters.load(Relaxed) > 0 {
@@ -72,9 +72,9 @@ impl Line {
 impl MemoryShare {
     /// Reserves room for `bytes`, if that needs no wait. `parked` bytes of the same message have arrived already.
     pub(crate) fn try_reserve(self: &Arc<Self>, bytes: u64, parked: u64) -> Option<Reservation> {
-        let line = &self.memory.line;
-        let mut reserved = lock(&line.reserved);
-        let waiters = line.waiters.load(Relaxed);
+        let queue = &self.memory.queue;
+        let mut reserved = lock(&queue.reserved);
+        let waiters = queue.waiters.load(Relaxed);
         // A connection that asks for no more than its part need not wait behind peers that hoard.
         if self.is_within_part(&reserved, bytes, waiters) || (waiters == 0 && self.fits(&reserved, bytes, parked)) {
             Some(self.grant(&mut reserved, bytes))
@@ -83,29 +83,29 @@ impl MemoryShare {
         }
     }
 
-    /// Waits in the line, and reserves room.
+    /// Waits in the queue, and reserves room.
     pub(crate) async fn reserve(self: &Arc<Self>, bytes: u64, parked: u64) -> Reservation {
-        let line = &self.memory.line;
-        let _waiter = line.count_waiter();
-        let _first = line.first.lock().await;
+        let queue = &self.memory.queue;
+        let _waiter = queue.count_waiter();
+        let _first = queue.first.lock().await;
         let try_grant = || {
-            let mut reserved = lock(&line.reserved);
-            // If peers hoard the half, the line goes on in the room that is kept for the others.
+            let mut reserved = lock(&queue.reserved);
+            // If peers hoard the half, the queue goes on in the room that is kept for the others.
             if bytes > 0 && !self.fits(&reserved, bytes, parked) && !self.is_within_part(&reserved, bytes, 0) {
                 return None;
             }
             reserved.moved_at = Some(now());
             Some(self.grant(&mut reserved, bytes))
         };
-        wait_for(&line.freed, try_grant).await
+        wait_for(&queue.freed, try_grant).await
     }
 
-    /// Waits until the line stands still. Peers that hoard, or a stuck actor, hold the memory then.
+    /// Waits until the queue stands still. Peers that hoard, or a stuck actor, hold the memory then.
     pub(crate) async fn standstill(&self) {
         let mut since = now();
         loop {
             sleep_until(later(since, STANDSTILL).into()).await;
-            let moved_at = lock(&self.memory.line.reserved).moved_at;
+            let moved_at = lock(&self.memory.queue.reserved).moved_at;
             match moved_at {
                 Some(moved_at) if moved_at > since => since = moved_at,
                 _ => return,
@@ -116,15 +116,15 @@ impl MemoryShare {
     /// Notes that a large message makes progress, so that its memory will be free in time.
     #[inline]
     pub(crate) fn note_progress(&self) {
-        let line = &self.memory.line;
-        if line.waiters.load(Relaxed) > 0 {
-            lock(&line.reserved).moved_at = Some(now());
+        let queue = &self.memory.queue;
+        if queue.waiters.load(Relaxed) > 0 {
+            lock(&queue.reserved).moved_at = Some(now());
         }
     }
 
     /// Parks bytes that the connection holds. Returns `None` if too many are parked.
     pub(crate) fn park(self: &Arc<Self>, bytes: u64) -> Option<Parked> {
-        if self.memory.line.parked.load(Relaxed) > self.memory.limit / 2 {
+        if self.memory.queue.parked.load(Relaxed) > self.memory.limit / 2 {
             return None;
         }
         let mut parked = Parked { share: self.clone(), bytes: 0 };
@@ -161,24 +161,24 @@ impl Reservation {
     pub(crate) fn shrink_to(&mut self, bytes: u64) {
         let freed = self.bytes.saturating_sub(bytes);
         self.bytes -= freed;
-        lock(&self.share.memory.line.reserved).bytes -= freed;
+        lock(&self.share.memory.queue.reserved).bytes -= freed;
     }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        let line = &self.share.memory.line;
-        let mut reserved = lock(&line.reserved);
+        let queue = &self.share.memory.queue;
+        let mut reserved = lock(&queue.reserved);
         reserved.bytes -= self.bytes;
         reserved.count -= 1;
         drop(reserved);
-        line.note_freed();
+        queue.note_freed();
     }
 }
 
 impl Parked {
     pub(crate) fn set(&mut self, bytes: u64) {
-        self.share.memory.line.parked.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+        self.share.memory.queue.parked.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
         self.bytes = bytes;
     }
 }
