@@ -22,7 +22,7 @@ impl PeerLink {
     /// Notes that the peer has reported the end of an actor, or does not know it.
     pub(crate) fn note_ended(&self, instance: u64) {
         // A guest must not speak for the node whose id it claims.
-        if let Some(held) = self.inner.held.get(&ActorId::new(self.key(), instance))
+        if let Some(held) = self.inner.held.get(&ActorId::new(self.key().listed_id(), instance))
             && held.is_of_guest.load(Ordering::Relaxed) == self.guest.is_some()
         {
             return held.has_ended.store(true, Ordering::Relaxed);

@@ -21,6 +21,7 @@ use super::{
 use crate::{
     Limits,
     guests::Guest,
+    link::peer_key::PeerKey,
     node::{Node, PeerLink},
 };
 
@@ -44,7 +45,7 @@ pub(crate) struct LentActors {
 
 #[derive(Default)]
 struct Loans {
-    peers: BTreeMap<NodeId, HashMap<ActorId, Loan>>,
+    peers: BTreeMap<PeerKey, HashMap<ActorId, Loan>>,
     /// Number of loans to all peers.
     count: usize,
     /// The latest version of any loan.
@@ -165,7 +166,7 @@ impl LentActors {
     }
 
     /// Returns what keeps an actor alive for a peer, if that has a reference to it.
-    pub(crate) fn get(&self, peer: NodeId, id: &ActorId) -> Option<KeepAlive<Node>> {
+    pub(crate) fn get(&self, peer: PeerKey, id: &ActorId) -> Option<KeepAlive<Node>> {
         Some(lock(&self.loans).peers.get(&peer)?.get(id)?.keep.clone())
     }
 
@@ -219,7 +220,7 @@ impl LentActors {
     }
 
     /// Ends all loans to a peer that is gone. Returns the ids of their actors.
-    pub(crate) fn forget(&self, peer: NodeId) -> Vec<ActorId> {
+    pub(crate) fn forget(&self, peer: PeerKey) -> Vec<ActorId> {
         let mut loans = lock(&self.loans);
         let gone = loans.peers.remove(&peer);
         loans.count -= gone.as_ref().map_or(0, HashMap::len);
@@ -228,7 +229,7 @@ impl LentActors {
     }
 
     /// Frees the memory of a peer's ended loans. If no loans are left at all, wakes the task that checks them, so it can end.
-    fn tidy(&self, mut loans: MutexGuard<'_, Loans>, peer: NodeId) {
+    fn tidy(&self, mut loans: MutexGuard<'_, Loans>, peer: PeerKey) {
         match loans.peers.get_mut(&peer) {
             Some(of_peer) if of_peer.is_empty() => drop(loans.peers.remove(&peer)),
             Some(of_peer) if of_peer.len() < of_peer.capacity() / 8 => of_peer.shrink_to_fit(),
@@ -257,20 +258,20 @@ impl LentActors {
     }
 
     /// Returns `true` if `peer` holds references that this node has sent.
-    pub(crate) fn has(&self, peer: NodeId) -> bool {
+    pub(crate) fn has(&self, peer: PeerKey) -> bool {
         lock(&self.loans).peers.get(&peer).is_some_and(|loans| !loans.is_empty())
     }
 
     /// Schedules a check of all loans to a peer that is back. Messages about references did not arrive while its
     /// connection was lost.
-    pub(crate) fn check_all(&self, peer: NodeId) {
+    pub(crate) fn check_all(&self, peer: PeerKey) {
         for loan in lock(&self.loans).peers.get_mut(&peer).into_iter().flat_map(HashMap::values_mut) {
             loan.check_at = Some(now());
         }
     }
 
     /// Returns the actors to ask each peer about. Returns `None` if nothing is left to check.
-    pub(crate) fn due(&self) -> Option<Vec<(NodeId, LoanVersions)>> {
+    pub(crate) fn due(&self) -> Option<Vec<(PeerKey, LoanVersions)>> {
         let mut all = lock(&self.loans);
         let now = now();
         all.is_checking = all.peers.values().flat_map(HashMap::values).any(|loan| loan.check_at.is_some());

@@ -22,6 +22,7 @@ use super::{
     terms::Terms,
 };
 use crate::{
+    link::peer_key::PeerKey,
     node::{Inner, NodeStage, PeerLink},
     protocol::feature,
 };
@@ -344,7 +345,9 @@ impl Closure {
     /// Returns `true` if one of the two nodes has references to the other's actors, or the link is in use.
     fn is_needed(&self, inner: &Inner) -> bool {
         let Some(peer) = lock(&self.latest).as_ref().map(|(peer, _)| *peer) else { return false };
-        inner.lent.has(peer) || inner.held.has_from(peer) || self.link().is_some_and(|link| link.is_in_use())
+        inner.lent.has(PeerKey::of_node(peer))
+            || inner.held.has_from(peer)
+            || self.link().is_some_and(|link| link.is_in_use())
     }
 
     /// Returns the link that has got the latest connection, if it still exists.

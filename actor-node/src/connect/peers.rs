@@ -196,7 +196,7 @@ impl Peers {
             _ => KnownAs::Nothing,
         };
         let guest = inner.admit_guest(hello, user, identity.proven_name().is_some(), known, standing)?;
-        let key = guest.key();
+        let key = guest.key().listed_id();
         let link = PeerLink::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, key));
         let superseded = table.heard_of(key).link.replace(link.clone());
         drop(table);
@@ -287,7 +287,7 @@ impl Peers {
     /// Removes a link that has failed or was lost.
     pub(crate) fn lost(&self, link: &Arc<PeerLink>) {
         let mut table = lock(&self.table);
-        let Some(peer) = table.peers.get_mut(&link.key()) else { return };
+        let Some(peer) = table.peers.get_mut(&link.key().listed_id()) else { return };
         if !peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) {
             return;
         }
@@ -297,7 +297,7 @@ impl Peers {
             if !peer.is_wanted {
                 table.hearsay -= 1;
             }
-            table.peers.remove(&link.key());
+            table.peers.remove(&link.key().listed_id());
         }
     }
 

@@ -27,6 +27,7 @@ use actor_wire::{lock, runtime::sleep, split_mix};
 use super::connect::{login::Logouts, terms::Standing};
 use crate::{
     connect::{known_nodes::KnownAs, trust::takes_guests},
+    link::peer_key::PeerKey,
     node::{Inner, Node, PeerLink},
     protocol::{PeerHello, Reject, SessionToken},
     weak_table::WeakTable,
@@ -82,8 +83,8 @@ pub(crate) struct Guest {
     user: Option<Arc<str>>,
     /// An id that this node has chosen, and that no other node or guest has.
     pub(crate) alias: NodeId,
-    /// The id under which the tables of peers and loans list the guest: its node id, or else its alias (`servers.rs`).
-    key: NodeId,
+    /// Its node id, or else its alias (`servers.rs`).
+    key: PeerKey,
     kind: GuestKind,
     /// `true` if a certificate has proven its node id.
     is_proven: bool,
@@ -96,7 +97,7 @@ pub(crate) struct Guest {
 }
 
 impl Guest {
-    pub(crate) fn key(&self) -> NodeId {
+    pub(crate) fn key(&self) -> PeerKey {
         self.key
     }
 
@@ -155,7 +156,7 @@ impl Guest {
     /// Returns the link to the peer with this guest's id, unless it belongs to another peer that has claimed that id.
     fn latest_link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<PeerLink>> {
         let is_its = |link: &Arc<PeerLink>| link.guest.as_ref().is_some_and(|guest| Arc::ptr_eq(guest, self));
-        inner.peers.any_link(self.key).filter(is_its)
+        inner.peers.any_link(self.key.listed_id()).filter(is_its)
     }
 }
 
@@ -331,7 +332,7 @@ impl Inner {
             _ if is_other_token => return Err(Reject::Duplicate),
             Some(guest) if token.is_some() && guest.user.as_ref() == user => guest,
             None if is_server => new_guest(GuestKind::Server),
-            None if !self.lent.has(node) => new_guest(GuestKind::Client),
+            None if !self.lent.has(PeerKey::of_node(node)) => new_guest(GuestKind::Client),
             _ => return Err(Reject::Duplicate),
         };
         *lock(&guest.token) = hello.connection.token;
@@ -357,7 +358,7 @@ impl Inner {
             node,
             user,
             alias,
-            key: if kind == GuestKind::Client { node } else { alias },
+            key: if kind == GuestKind::Client { PeerKey::of_node(node) } else { PeerKey::of_alias(alias) },
             kind,
             is_proven,
             is_alias_used: AtomicBool::new(false),

@@ -2,10 +2,11 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use actor_core::{ActorId, AnyLocal, EncodeBuffer, NodeId, SystemError};
+use actor_core::{ActorId, AnyLocal, EncodeBuffer, SystemError};
 use actor_wire::forms;
 
 use crate::{
+    link::peer_key::PeerKey,
     message::{
         passing::{Audience, noting_for},
         payload::Payload,
@@ -93,7 +94,7 @@ impl PeerLink {
 
 impl Inner {
     /// Returns `true` if an actor of this node is registered, or is on loan to the peer with this key.
-    pub(super) fn has_given(&self, key: NodeId, instance: u64) -> bool {
+    pub(super) fn has_given(&self, key: PeerKey, instance: u64) -> bool {
         self.kept.is_registered(instance) || self.lent.get(key, &ActorId::new(self.id, instance)).is_some()
     }
 

@@ -12,7 +12,10 @@ use std::sync::Arc;
 use actor_core::{ActorId, NodeId};
 
 use super::{Guest, GuestKind};
-use crate::node::{HandleRole, Inner, Node, PeerLink};
+use crate::{
+    link::peer_key::PeerKey,
+    node::{HandleRole, Inner, Node, PeerLink},
+};
 
 impl Guest {
     /// Returns `true` if the guest is a peer of its own beside a node with the same id.
@@ -31,14 +34,14 @@ impl Guest {
 
     /// Returns the id under which this node holds an actor that the guest has lent it.
     pub(super) fn held_id(&self, id: &ActorId) -> ActorId {
-        if id.node() == self.node { ActorId::new(self.key, id.instance()) } else { *id }
+        if id.node() == self.node { ActorId::new(self.key.listed_id(), id.instance()) } else { *id }
     }
 }
 
 impl PeerLink {
-    /// Returns the id under which the node's tables list the peer.
-    pub(crate) fn key(&self) -> NodeId {
-        self.guest.as_ref().map_or(self.peer(), |guest| guest.key)
+    /// Returns the key under which the node's tables list the peer.
+    pub(crate) fn key(&self) -> PeerKey {
+        self.guest.as_ref().map_or(PeerKey::of_node(self.peer()), |guest| guest.key)
     }
 
     /// Returns `true` if the peer is a guest whose id may belong to another peer of this node.

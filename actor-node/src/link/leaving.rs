@@ -13,6 +13,7 @@ use actor_wire::{
 };
 
 use crate::{
+    link::peer_key::PeerKey,
     node::{Inner, PeerLink},
     protocol::{CloseReason, Goodbye, Session},
 };
@@ -47,7 +48,7 @@ impl PeerLink {
 /// The peers that have something to confirm. Each has the number of the receipt that it owes, and the time since which
 /// the node has been waiting for that one.
 #[derive(Default)]
-pub(crate) struct AwaitedReceipts(BTreeMap<NodeId, (u64, Instant)>);
+pub(crate) struct AwaitedReceipts(BTreeMap<PeerKey, (u64, Instant)>);
 
 impl AwaitedReceipts {
     /// Returns the deadline for [`part`], which leaves time for a round trip even if the drain time is used up.

@@ -15,6 +15,7 @@ pub(crate) mod guard;
 pub(crate) mod leaving;
 pub(crate) mod memory;
 pub(crate) mod origin;
+pub(crate) mod peer_key;
 pub(crate) mod replies;
 pub(crate) mod session_order;
 pub(crate) mod shared_session;

@@ -27,7 +27,7 @@ use crate::{
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     guests::Guests,
     intercept::Intercepting,
-    link::{memory::Memory, unsent::Evictions},
+    link::{memory::Memory, peer_key::PeerKey, unsent::Evictions},
     message::{
         error_policy::ErrorPolicy,
         passing::{is_for_stranger, is_noting},
@@ -218,7 +218,8 @@ impl Inner {
 
     /// Returns `true` if a server that took over this id would get the calls or the references of a trusted node.
     pub(crate) fn relies_on(&self, node: NodeId) -> bool {
-        self.peers.is_member(node) || (self.peers.is_trusted(node) && (self.lent.has(node) || self.held.has_at(node)))
+        self.peers.is_member(node)
+            || (self.peers.is_trusted(node) && (self.lent.has(PeerKey::of_node(node)) || self.held.has_at(node)))
     }
 
     /// Returns what this node says about itself in a handshake. `expected` is the node that it wants to reach, if

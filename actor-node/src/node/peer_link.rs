@@ -228,12 +228,12 @@ impl PeerLink {
 
     /// Returns `true` if the link is in use, or if one of the two nodes has references to the other's actors.
     pub(crate) fn is_needed(&self) -> bool {
-        self.is_in_use() || self.inner.lent.has(self.key()) || self.inner.held.has_from(self.key())
+        self.is_in_use() || self.inner.lent.has(self.key()) || self.inner.held.has_from(self.key().listed_id())
     }
 
     /// Returns `true` if this node has references that the peer has sent, or if a stream is open.
     pub(crate) fn has_references_or_streams(&self) -> bool {
-        !self.inner.held.from(self.key()).is_empty() || self.session.peek(Session::stats).streams > 0
+        !self.inner.held.from(self.key().listed_id()).is_empty() || self.session.peek(Session::stats).streams > 0
     }
 
     /// Gives the session its connection. Returns `false` if it already has one, or is closed.
@@ -246,7 +246,7 @@ impl PeerLink {
         token: OwnToken,
     ) -> bool {
         if identity.proven_name().is_some() {
-            self.inner.peers.set_proven(self.key());
+            self.inner.peers.set_proven(self.key().listed_id());
         }
         let is_trusted = !identity.is_guest();
         let own_addresses = self.addresses_after_hello(&identity, terms.side);

@@ -23,6 +23,7 @@ use crate::{
         lent::{CHECK_PAUSE, KeepAlive, LoanVersions},
         tally::EARLIER_LINK,
     },
+    link::peer_key::PeerKey,
     message::{
         passing::{Passed, is_noting, note, noting},
         stream_list::is_stream_list,
@@ -138,10 +139,10 @@ impl Inner {
         }
         self.hold_at_their_nodes(peer, &held);
         if has_ended {
-            if self.lent.has(peer) {
+            if self.lent.has(PeerKey::of_node(peer)) {
                 self.clone().run_until_closed(move |inner| async move {
                     runtime::sleep(GOODBYE_PAUSE).await;
-                    inner.lent.forget(peer);
+                    inner.lent.forget(PeerKey::of_node(peer));
                 });
             }
             return;
@@ -149,24 +150,24 @@ impl Inner {
         if !was_attached {
             // The references were never sent.
             if !self.lent.awaits(peer) {
-                self.lent.forget(peer);
+                self.lent.forget(PeerKey::of_node(peer));
             }
             return;
         }
         // One task for each lost peer tries to reconnect, and ends the loans to it if that takes too long.
-        if (self.lent.has(peer) || !held.is_empty()) && self.lent.await_return(peer) {
+        if (self.lent.has(PeerKey::of_node(peer)) || !held.is_empty()) && self.lent.await_return(peer) {
             self.clone().run_until_closed(move |inner| async move {
                 let addresses = inner.peers.addresses(peer);
                 // Keeps the closures that connect to the peer alive, so that this task can still dial with them.
                 let _closures: Vec<_> = addresses.iter().filter_map(|at| inner.connector.closures.get(at)).collect();
                 let is_back = inner.comes_back(peer).await;
-                let lent = if is_back { Vec::new() } else { inner.lent.forget(peer) };
+                let lent = if is_back { Vec::new() } else { inner.lent.forget(PeerKey::of_node(peer)) };
                 inner.lent.await_no_more(peer);
                 if !lent.is_empty() {
                     tracing::info!(%peer, "dropping references: the node is not back within `Limits::reconnect_time_max`");
                 }
                 if is_back || inner.returns_for_callbacks(peer, lent).await {
-                    inner.lent.check_all(peer);
+                    inner.lent.check_all(PeerKey::of_node(peer));
                     inner.check_loans();
                 }
             });
@@ -387,15 +388,15 @@ impl PeerLink {
     fn has_sent(&self, held: &HeldActor) {
         if self.guest.is_some() {
             // A guest has all other references from this node. Borrowing one back would keep its actor alive forever.
-            if held.id().node() != self.key() {
-                return held.hand_back(self.key(), self.number);
+            if held.id().node() != self.key().listed_id() {
+                return held.hand_back(self.key().listed_id(), self.number);
             }
             held.is_of_guest.store(true, Ordering::Relaxed);
         }
-        self.inner.count_loan(held, self.key(), self.number);
+        self.inner.count_loan(held, self.key().listed_id(), self.number);
         // A message may be decoded long after it has arrived.
         if self.is_closed() {
-            held.doubt_loan(self.key());
+            held.doubt_loan(self.key().listed_id());
         }
     }
 
@@ -454,7 +455,7 @@ fn answer_holds(link: &Arc<PeerLink>, actors: &[ActorId], reply: Responder<Vec<b
         |route: &dyn Route, id| link.is_trusted() || (link.guest.is_none() && !route.is_own(&link.inner, id));
     let holds = |id| match link.inner.extensions.route(id) {
         Some(route) if !route.is_counted() => may_know(route, id) && route.description(id).is_some(),
-        _ => link.inner.held.get(&link.held_id(id)).is_some_and(|held| held.is_from(link.key())),
+        _ => link.inner.held.get(&link.held_id(id)).is_some_and(|held| held.is_from(link.key().listed_id())),
     };
     let answer: Vec<_> = actors.iter().map(holds).collect();
     if !answer.contains(&false) || !link.session.peek(Session::has_backlog) {
@@ -481,7 +482,7 @@ async fn check(inner: Arc<Inner>) {
         }
         let Some(due) = inner.lent.due() else { return };
         for (peer, loans) in due {
-            let Some(link) = inner.peers.attached_or_guest(peer) else { continue };
+            let Some(link) = inner.peers.attached_or_guest(peer.listed_id()) else { continue };
             // Each peer has a task, so that none waits for the answers of others.
             let is_being_checked = link.state::<IsChecked>().0.swap(true, Ordering::AcqRel);
             if !is_being_checked {

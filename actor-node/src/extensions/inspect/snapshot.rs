@@ -240,7 +240,7 @@ fn connections(inner: &Inner) -> Vec<ConnectionSnapshot> {
         ConnectionSnapshot {
             peer: link.peer().to_string(),
             name: link.identity.get().map(|peer| peer.claimed_name().to_owned()).unwrap_or_default(),
-            address: inner.peers.addresses(link.key()).first().map(Address::shown).unwrap_or_default(),
+            address: inner.peers.addresses(link.key().listed_id()).first().map(Address::shown).unwrap_or_default(),
             connected: link.is_attached(),
             age_seconds: link.age().as_secs_f64(),
             calls_out: stats.calls_out as u64,

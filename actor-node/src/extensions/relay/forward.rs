@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     connect::{accept::welcome_unlisted, terms::Terms},
+    link::peer_key::PeerKey,
     node::{Inner, PeerLink, extension::Extension},
     operations::operation::Responder,
 };
@@ -133,7 +134,7 @@ fn accept_tunnel(link: &Arc<PeerLink>, route: Vec<NodeId>, number: u64, reply: R
     }
     // A peer that holds no reference from this node has none to pass on, so no node has a reason to connect through
     // it.
-    if !link.inner.lent.has(link.peer()) {
+    if !link.inner.lent.has(PeerKey::of_node(link.peer())) {
         let why = format!("node {} holds no reference that it could have passed on", link.peer());
         return reply.send(Err(SystemError::Unauthorized { why: why.into() }));
     }

@@ -40,5 +40,8 @@ fn is_taken_over(link: &PeerLink) -> bool {
     inner.stage() != NodeStage::Running
         || link.is_requested()
         || inner.extensions.iter().any(|extension| extension.depends_on(link))
-        || Services::of(inner).destinations().iter().any(|actor| [link.peer(), link.key()].contains(&actor.node()))
+        || Services::of(inner)
+            .destinations()
+            .iter()
+            .any(|actor| [link.peer(), link.key().listed_id()].contains(&actor.node()))
 }
