@@ -8,7 +8,7 @@ use std::{
 
 use actor_core::{Pauses, later};
 use actor_wire::{
-    Instant, NodeId, now,
+    Instant, now,
     runtime::{sleep, timeout, timeout_at},
 };
 

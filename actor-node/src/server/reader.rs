@@ -8,7 +8,7 @@ use std::{
 };
 
 use actor_core::{wake_later, yield_now};
-use actor_transport::{__private::Carries, Receiver};
+use actor_transport::{__private::Carries, Receiver, TransportError};
 use actor_wire::{Instant, now};
 use bytes::BytesMut;
 
@@ -59,110 +59,113 @@ fn spawn(reader: Box<ReaderState>, start: ReaderStart) {
     link.set_reader(task.abort_handle());
 }
 
-/// Reads until the link ends, or until another task takes over. The result is always `None`: it only lets `?` end the
-/// task after a takeover.
-///
-/// Each pass of the loop processes the data that is there, wakes callers, serves requests, and then waits for more data.
+/// Reads until the link ends, or until another task takes over. The result is always `None`: it only lets `?` end the task.
 async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
-    // After a takeover, requests are left that have to be served before more data is processed.
-    let mut is_serving = start == ReaderStart::Takeover;
     let link = &reader.guard.link.clone();
-    // Set when callers were woken for their replies, until the next read has returned.
-    let mut has_woken = false;
-    let mut turn = TimeSlice::begin();
-    if !is_serving {
+    let mut turn = Turn::begin();
+    match start {
         // The calls of an earlier connection of this peer must not run after those of this one.
-        link.session_order.comes().await;
+        ReaderStart::NewConnection => link.session_order.comes().await,
+        ReaderStart::Takeover => reader = finish_batch(link, serve_turn(link, reader), &mut turn).await?,
     }
-    // The index of the next stream for large messages to retry. It starts over whenever the first stream receives data.
-    let mut next_retry = 0;
     loop {
-        if is_serving || !reader.incoming().bytes.is_empty() {
-            let mut taken;
-            (reader, taken) = if is_serving { serve_turn(link, reader)? } else { take(link, reader)? };
-            is_serving = false;
-            let news = &mut reader.news;
-            // Also wake callers whose replies came before an invalid frame.
-            if !news.is_empty() {
-                // The reader of a stream can wait until all was read. Yielding to it would wake another thread.
-                if news.has_deliveries() {
-                    link.session.send_chunks(news);
-                    has_woken = true;
-                }
-                let callers = link.session.deliver(news, || link.inner.statistics.late_reply());
-                wake(link, callers).await;
-            }
-            while taken.is_ok() && !reader.serving.has_nothing() {
-                yield_now().await;
-                reader.budget.begin_turn();
-                (reader, taken) = serve_turn(link, reader)?;
-            }
-            if let Err(why) = taken {
-                link.end(&why);
-                // A peer that has left reports the last messages. A transport may take no more once its receiver is gone.
-                link.session.flush_now();
-                return None;
-            }
-            if reader.incoming().has_more || turn.is_over() {
-                link.session.send_chunks(&mut reader.news);
-                yield_now().await;
-                turn = TimeSlice::begin();
-            }
+        if !reader.incoming().bytes.is_empty() {
+            reader = finish_batch(link, take(link, reader), &mut turn).await?;
             if reader.incoming().has_more {
                 continue;
             }
         }
-        let ReaderState { inputs: streams, stream, news, uploads, .. } = &mut *reader;
-        if stream.is_none() {
-            next_retry = 0;
-        }
-        // What has arrived on the first stream may be what a stream for large messages waits for, so retry those.
-        if let Some(offset) = streams.bulk.iter().skip(next_retry).position(|bulk| bulk.waits) {
-            *stream = Some(next_retry + offset);
-            next_retry += offset + 1;
+        if reader.retry_bulk_stream() {
             continue;
         }
-        next_retry = streams.bulk.len();
-        // Set if this task has let others run, which begins a new time slice.
-        let mut has_yielded = false;
-        let (received_on, received) = poll_fn(|cx| {
-            let received = if uploads.pauses(link, cx) { Poll::Pending } else { streams.poll_receive(cx) };
-            if received.is_pending() {
-                link.session.send_chunks(news);
-                has_yielded = true;
-            }
-            received
-        })
-        .await;
-        *stream = received_on;
-        // If more data is already there, the woken callers run first. Otherwise, they would wait until all of it is
-        // processed.
-        if has_woken && !has_yielded {
-            yield_now().await;
-            has_yielded = true;
+        let received = receive(link, &mut reader, &mut turn).await;
+        if let Some(why) = why_ended(link, &mut reader, received) {
+            link.end(&why);
+            return None;
         }
-        has_woken = false;
-        if has_yielded {
-            turn = TimeSlice::begin();
+    }
+}
+
+/// Wakes the callers whose replies have arrived, and serves the requests that are left. Returns `None` if this task has to end.
+async fn finish_batch(link: &Arc<PeerLink>, served: AfterServing, turn: &mut Turn) -> Option<Box<ReaderState>> {
+    let (mut reader, mut taken) = served?;
+    let news = &mut reader.news;
+    // Also wake callers whose replies came before an invalid frame.
+    if !news.is_empty() {
+        // The reader of a stream can wait until all was read. Yielding to it would wake another thread.
+        if news.has_deliveries() {
+            link.session.send_chunks(news);
+            turn.has_woken = true;
         }
-        // A read of 0 bytes is the end of the stream. If bytes are left over, it has ended in the middle of a frame.
-        let why = match received {
-            Ok(0) if streams.get(*stream).bytes.is_empty() => CloseReason::EndOfStream,
-            Ok(0) => CloseReason::Truncated,
-            Ok(_) => continue,
-            Err(error) => CloseReason::TransportError(error.to_string().into()),
-        };
-        let goodbye = link.session.peek(|session| session.goodbye_heard().cloned());
-        // Streams that are still open may have more data.
-        if why == CloseReason::EndOfStream {
-            streams.get(*stream).open = false;
-            if streams.main.open || (goodbye.is_some() && streams.bulk.iter().any(|bulk| bulk.open)) {
-                continue;
-            }
-        }
-        link.end(&goodbye.map_or(why, CloseReason::PeerGoodbye));
+        let callers = link.session.deliver(news, || link.inner.statistics.late_reply());
+        wake(link, callers).await;
+    }
+    while taken.is_ok() && !reader.serving.has_nothing() {
+        yield_now().await;
+        reader.budget.begin_turn();
+        (reader, taken) = serve_turn(link, reader)?;
+    }
+    if let Err(why) = taken {
+        link.end(&why);
+        // A peer that has left reports the last messages. A transport may take no more once its receiver is gone.
+        link.session.flush_now();
         return None;
     }
+    if reader.incoming().has_more || turn.is_over() {
+        link.session.send_chunks(&mut reader.news);
+        yield_now().await;
+        turn.began = now();
+    }
+    Some(reader)
+}
+
+/// Waits for data on any stream, and makes that stream the current one. Returns the number of bytes, which is 0 at its end.
+async fn receive(link: &PeerLink, reader: &mut ReaderState, turn: &mut Turn) -> Result<usize, TransportError> {
+    let ReaderState { inputs, stream, news, uploads, .. } = reader;
+    let mut has_waited = false;
+    let received;
+    (*stream, received) = poll_fn(|cx| {
+        let received = if uploads.pauses(link, cx) { Poll::Pending } else { inputs.poll_receive(cx) };
+        if received.is_pending() {
+            link.session.send_chunks(news);
+            has_waited = true;
+        }
+        received
+    })
+    .await;
+    if has_waited {
+        *turn = Turn::begin();
+    } else if turn.has_woken {
+        // The woken callers run first. Otherwise, they would wait until all further data is processed.
+        yield_now().await;
+        *turn = Turn::begin();
+    }
+    received
+}
+
+/// Returns why the link ends after a read with this result, or `None` if more data can come.
+fn why_ended(
+    link: &PeerLink,
+    reader: &mut ReaderState,
+    received: Result<usize, TransportError>,
+) -> Option<CloseReason> {
+    let why = match received {
+        Ok(0) if reader.incoming().bytes.is_empty() => CloseReason::EndOfStream,
+        // The stream has ended in the middle of a frame.
+        Ok(0) => CloseReason::Truncated,
+        Ok(_) => return None,
+        Err(error) => CloseReason::TransportError(error.to_string().into()),
+    };
+    let goodbye = link.session.peek(|session| session.goodbye_heard().cloned());
+    // Streams that are still open may have more data.
+    if why == CloseReason::EndOfStream {
+        reader.incoming().open = false;
+        let streams = &reader.inputs;
+        if streams.main.open || (goodbye.is_some() && streams.bulk.iter().any(|bulk| bulk.open)) {
+            return None;
+        }
+    }
+    Some(goodbye.map_or(why, CloseReason::PeerGoodbye))
 }
 
 /// Passes what was read to the session, serves the peer's requests in it, and sends their replies in one write.
@@ -252,14 +255,18 @@ async fn wake(link: &PeerLink, callers: &mut Vec<Waker>) {
 }
 
 /// The time since a reader last let other tasks run.
-struct TimeSlice(Instant);
+struct Turn {
+    began: Instant,
+    /// `true` if callers were woken for their replies since the latest read.
+    has_woken: bool,
+}
 
-impl TimeSlice {
+impl Turn {
     fn begin() -> Self {
-        Self(now())
+        Self { began: now(), has_woken: false }
     }
 
     fn is_over(&self) -> bool {
-        now().saturating_duration_since(self.0) > TURN_TIME_MAX
+        now().saturating_duration_since(self.began) > TURN_TIME_MAX
     }
 }

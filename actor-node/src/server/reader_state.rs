@@ -25,6 +25,8 @@ pub(crate) struct ReaderState {
     pub(crate) inputs: InboundStreams,
     /// The stream whose data is being processed.
     pub(crate) stream: ByteStreamId,
+    /// The number of the next stream for large messages to retry.
+    next_retry: usize,
     pub(crate) serving: PeerRequests,
     pub(crate) budget: ServingBudget,
     pub(crate) news: Notifications,
@@ -40,6 +42,7 @@ impl ReaderState {
             guard: LinkGuard::new(link, LinkTask::Reader),
             inputs: InboundStreams { link: link.clone(), main: incoming(rest), bulk, turn: 0 },
             stream: None,
+            next_retry: 0,
             serving: PeerRequests::new(link.clone()),
             budget: ServingBudget::new(),
             news: Notifications::default(),
@@ -50,6 +53,22 @@ impl ReaderState {
     /// Returns the stream whose data is being processed.
     pub(crate) fn incoming(&mut self) -> &mut InboundStream {
         self.inputs.get(self.stream)
+    }
+
+    /// Turns to the next stream for large messages that waits for data of the first stream, which may have arrived now.
+    /// Returns `false` once each of them has been tried.
+    pub(super) fn retry_bulk_stream(&mut self) -> bool {
+        if self.stream.is_none() {
+            self.next_retry = 0;
+        }
+        let bulk = &self.inputs.bulk;
+        let Some(number) = (self.next_retry..bulk.len()).find(|number| bulk[*number].waits) else {
+            self.next_retry = bulk.len();
+            return false;
+        };
+        self.stream = Some(number);
+        self.next_retry = number + 1;
+        true
     }
 }
 
