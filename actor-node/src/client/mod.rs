@@ -5,14 +5,11 @@
 //! | the request, and its route | `request.rs`, `send.rs` |
 //! | the interceptors of its reference | `intercepted.rs` |
 //! | finding a service or an entity | `forwarder/` |
-//! | waiting until a runtime that has paused is up to date | `catching_up.rs`, `held_back.rs` |
 //! | the session, and the reply | `pending.rs`, `reply_cell.rs` |
 //!
 //! `here.rs` runs an encoded call on an actor of this node. It alone uses the server.
 
-pub(crate) mod catching_up;
 pub(crate) mod forwarder;
-pub(crate) mod held_back;
 pub(crate) mod here;
 pub(crate) mod intercepted;
 pub(crate) mod pending;

@@ -23,7 +23,6 @@ use super::{HandleRole, Inner, Node, NodeStage, OnDeadLetter, PeerLink, extensio
 use crate::{
     Limits,
     actors::{kept::KeptActors, lent::LentActors, table::Actors},
-    client::catching_up::CatchingUp,
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     guests::Guests,
     intercept::Intercepting,
@@ -33,7 +32,7 @@ use crate::{
         passing::{is_for_stranger, is_noting},
     },
     protocol::{HelloConfig, feature},
-    runtime::{Runtimes, before, runtime_has_ended},
+    runtime::{Runtimes, before, catching_up::CatchingUp, runtime_has_ended},
     server::{admission::Admit, failures::FailureLog},
 };
 

@@ -33,7 +33,6 @@ use self::{extension::Extensions, standalone::Standalone};
 use crate::{
     Limits,
     actors::{held::HeldActors, kept::KeptActors, lent::LentActors, table::Actors},
-    client::catching_up::CatchingUp,
     connect::{
         connector::Connector,
         identity::{Authorize, PeerIdentity},
@@ -53,7 +52,7 @@ use crate::{
     },
     message::{callee_versions::CalleeVersions, error_policy::ErrorPolicy},
     protocol::SessionToken,
-    runtime::Runtimes,
+    runtime::{Runtimes, catching_up::CatchingUp},
     server::{failures::FailureLog, running::CancellableCalls},
 };
 

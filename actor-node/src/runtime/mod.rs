@@ -1,5 +1,7 @@
 //! The runtimes of a node, and their timers and sockets for callers on a thread without a runtime, or on another one.
 
+pub(crate) mod catching_up;
+pub(crate) mod held_back;
 #[cfg_attr(target_family = "wasm", path = "page_runtime.rs")]
 pub(crate) mod own_runtime;
 pub(crate) mod stalls;

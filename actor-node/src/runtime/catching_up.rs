@@ -11,7 +11,7 @@ use std::sync::{
 use actor_core::Header;
 use actor_wire::{IN_PAGE, OnDrop, runtime};
 
-use crate::{client::held_back::HeldBack, node::Inner};
+use crate::{node::Inner, runtime::held_back::HeldBack};
 
 /// How often the runtime polls its sockets before requests go on. Some transports pass data through several tasks.
 const ROUNDS: u32 = 8;
