@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from . import grid as cell_grid
 from .tables import BY_HAND, OURS, TABLES, Data, Row, Table
+from .words import describe
 
 
 def table(table: Table, data: Data, usual_machine: str = "") -> str:
@@ -38,47 +39,36 @@ def cells(row: Row, data: Data, columns: list[str]) -> list[str]:
 
 
 def summary() -> str:
-    """Returns the README's figures."""
-    local = grid_summary("Local calls", TABLES["grid"], "a-grid-of-local-workloads", "actor library")
-    remote = grid_summary("Remote calls", TABLES["remote-grid"], "a-grid-of-remote-workloads", "RPC library")
-    return "\n\n".join([local, remote, cloned_summary(), other_summary()])
+    """Returns the README's table."""
+    remote = "[Remote calls](docs/benchmarks.md#a-grid-of-remote-workloads)"
+    local = "[Local calls](docs/benchmarks.md#a-grid-of-local-workloads)"
+    lines = [
+        ("[Remote calls of one method](docs/benchmarks.md#remote-calls)", "tonic", rates_of_rows("remote", "tonic")),
+        (remote, "tarpc", rates_of_cells("remote-grid", "tarpc")),
+        ("Remote calls, with one worker thread", "tarpc", rates_of_cells("remote-grid-one-worker", "tarpc")),
+        ("Remote calls", "the limit", rates_of_cells("remote-grid", "the limit")),
+        (local, "kameo", rates_of_cells("grid", "kameo")),
+    ]
+    head = ["| workloads | beside | median | worst | the worst case |", "|---|---|---:|---:|---|"]
+    return "\n".join(head + [summary_line(*line) for line in lines])
 
 
-def grid_summary(title: str, source: Table, anchor: str, peer_is: str) -> str:
-    spread = cell_grid.spread(source)
-    return paragraph(
-        f"**{title}.** Over [{len(source.rows)} workloads](docs/benchmarks.md#{anchor}), the median is "
-        f"{cell_grid.times(spread.median.ratio)} times the rate of the {peer_is} {spread.peer}. "
-        f"The best case has {cell_grid.times(spread.best.ratio)} times {spread.peer}'s rate: {spread.best.words}. "
-        f"The worst has {cell_grid.times(spread.worst.ratio)} times {spread.peer}'s rate: {spread.worst.words}."
-    )
+def summary_line(title: str, peer: str, rates: dict[str, float]) -> str:
+    worst = min(rates, key=rates.__getitem__)
+    median = statistics.median(rates.values())
+    return f"| {title} | {peer} | {cell_grid.times(median)} | {cell_grid.times(rates[worst])} | {worst} |"
 
 
-def cloned_summary() -> str:
-    def median(table: str, server: str) -> float:
-        rates = cell_grid.over("tarpc", TABLES[table], Data.load(TABLES[table]))
-        return statistics.median(rate for title, rate in rates.items() if title.split()[0] == server)
-
-    return paragraph(
-        f"**A cloned server** has a median of {median('remote-grid', 'cloned'):.2f} times tarpc's rate. "
-        f"With one worker thread on each side, it has {median('remote-grid-one-worker', 'cloned'):.2f}."
-    )
+def rates_of_cells(name: str, column: str) -> dict[str, float]:
+    """Returns our rate over this column's in a grid, by the description of each cell."""
+    rates = cell_grid.over(column, TABLES[name], Data.load(TABLES[name]))
+    return {describe(title): rate for title, rate in rates.items()}
 
 
-def other_summary() -> str:
-    one_worker = cell_grid.spread(TABLES["remote-grid-one-worker"])
-    visits = cell_grid.over("tarpc", TABLES["visit"], Data.load(TABLES["visit"]))
-    source = TABLES["remote"].only(["remote-1m"])
-    data = Data.load(source)
-    ratios = data.ratios(source.rows[0])
-    fastest = min(data.peers(source.rows[0]), key=ratios.__getitem__)
-    return paragraph(
-        f"**Other cases.** With one worker thread on each side, the remote median is {one_worker.median.ratio:.2f} times "
-        f"tarpc's rate, and the worst case {one_worker.worst.ratio:.2f}. "
-        f"A client that starts, calls once and shuts down has {min(visits.values()):.2f} times tarpc's rate. "
-        f"With [16 messages of 1 MiB in flight](docs/benchmarks.md#remote-calls), this library has "
-        f"{ratios[fastest]:.2f} times the rate of the fastest other library, {fastest.split(',')[0]}."
-    )
+def rates_of_rows(name: str, column: str) -> dict[str, float]:
+    """Returns our rate over this column's, by the title of each row that has rates."""
+    source = TABLES[name].only([row.id for row in TABLES[name].rows if row.better == "more"])
+    return cell_grid.over(column, source, Data.load(source))
 
 
 def grid(row_is: str, columns: list[str], lines: list[tuple[Row, list[str]]]) -> str:

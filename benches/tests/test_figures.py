@@ -45,7 +45,7 @@ class Figures(unittest.TestCase):
 
     def test_an_edited_block_fails_until_it_is_written_again(self):
         charts = [(f"docs/{name}.svg", '"figure">') for name in ["benchmarks", "load", "speed"]]
-        for name, old in [("README.md", "the median is "), ("docs/benchmarks.md", "| **"), *charts]:
+        for name, old in [("README.md", "| kameo | "), ("docs/benchmarks.md", "| **"), *charts]:
             self.replace(name, old, old + "1")
             self.figures("check", fails_with=name)
             self.figures("write")
@@ -142,12 +142,11 @@ class Figures(unittest.TestCase):
 
     def test_the_readme_and_its_chart_describe_the_worst_local_cell(self):
         text = self.readme_with_rate("grid", "grid/ask/8/1/socket", "kameo", 10)
-        self.assertIn("has 0.10 times kameo's rate: 8 tasks call one actor, and the method awaits a socket.", text)
+        self.assertIn("| 0.10 | 8 tasks call one actor, and the method awaits a socket |", text)
         self.assertIn("8 tasks call one actor", (self.root / "docs/speed.svg").read_text())
 
-    def test_the_readme_and_its_chart_describe_the_best_remote_cell(self):
-        text = self.readme_with_rate("remote-grid", "remote-grid/cloned/ask/32/32/download:250000", "tarpc", 0.01)
-        self.assertIn("has 100.0 times tarpc's rate: 32 clients each download 250 kB from a cloned server.", text)
+    def test_the_chart_describes_the_best_remote_cell(self):
+        self.readme_with_rate("remote-grid", "remote-grid/cloned/ask/32/32/download:250000", "tarpc", 0.01)
         self.assertIn("32 clients each download", (self.root / "docs/speed.svg").read_text())
 
     def test_each_cell_has_words_of_its_own(self):
@@ -169,9 +168,9 @@ class Figures(unittest.TestCase):
         (self.root / "benches/goals.txt").write_text("nothing/.* | >= 1 |\n")
         self.figures("check", fails_with="names no row")
 
-    def test_the_readme_names_the_fastest_peer_with_large_messages(self):
+    def test_the_readme_names_the_worst_row_beside_tonic(self):
         text = self.readme_with_rate("remote", "remote-1m", "tonic", 20)
-        self.assertIn("0.05 times the rate of the fastest other library, tonic.", text)
+        self.assertIn("| 0.05 | 1 MiB there and back, 16 calls in flight |", text)
 
     def speed(self, count, recorded, released, fails_with=None):
         file = self.root / "benches/data/instructions.json"
