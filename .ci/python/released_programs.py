@@ -273,8 +273,8 @@ def libraries() -> list[str]:
     for message in built:
         is_library = message["reason"] == "compiler-artifact" and message["target"]["kind"][0] in ("lib", "proc-macro")
         if is_library and not message["profile"]["test"]:
-            file = next(name for name in message["filenames"] if Path(name).parent.name == "deps")
-            # Cargo links the members of the workspace into the folder above, and names only their metadata in this one.
+            file = next(name for name in message["filenames"] if Path(name).parent.name == "out")
+            # Cargo links the members of the workspace into the profile's folder, and names only their metadata in this one.
             files[message["target"]["name"]] = file.replace(".rmeta", ".rlib")
             arguments.add(f"-Ldependency={Path(file).parent}")
         elif message["reason"] == "build-script-executed":

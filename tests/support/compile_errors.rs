@@ -3,6 +3,7 @@
 //! The programs are checked against the libraries that the tests have built; `trybuild` would build all of those again.
 
 use std::{
+    collections::BTreeSet,
     env, fs,
     path::{Path, PathBuf},
     process::Command,
@@ -41,17 +42,19 @@ fn libraries(selection: &[&str]) -> Vec<String> {
     cargo.args(["test", "--no-run", "--message-format=json"]).args(selection);
     let output = cargo.current_dir(Path::new(FOLDER).join("../..")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let mut arguments = Vec::new();
+    let mut arguments = BTreeSet::new();
     for line in String::from_utf8(output.stdout).unwrap().lines() {
         let built: Value = serde_json::from_str(line).unwrap();
-        if let Some(name) = built["target"]["name"].as_str().filter(|name| LIBRARIES.contains(name))
-            && let Some(file) = built["filenames"][0].as_str()
-        {
-            arguments.push(format!("-Ldependency={}", Path::new(file).parent().unwrap().display()));
-            arguments.push(format!("--extern={name}={file}"));
+        let Some(name) = built["target"]["name"].as_str() else { continue };
+        for file in built["filenames"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+            // Each crate has a folder of its own.
+            arguments.insert(format!("-Ldependency={}", Path::new(file).parent().unwrap().display()));
+            if LIBRARIES.contains(&name) {
+                arguments.insert(format!("--extern={name}={file}"));
+            }
         }
     }
-    arguments
+    arguments.into_iter().collect()
 }
 
 fn programs(folder: &Path) -> Vec<PathBuf> {

@@ -165,7 +165,12 @@ const _: () = {
             of_protocol: false,
             position: 0usize,
         })
-        .with_error_text(::distributed_actor::__macro::error_text!(Payout < u64 >));
+        .with_error_rules(
+            ::distributed_actor::__macro::error_rules!(
+                Payout < u64 >, ::distributed_actor::__macro::RequirementIn <
+                ::distributed_actor::__macro::DefaultSystem >
+            ),
+        );
     #[cfg(feature = "cash")]
     ::distributed_actor::__macro::inventory::submit! {
         ::distributed_actor::__macro::Registered(& __withdraw_info)
@@ -856,9 +861,11 @@ const _: () = {
         .cancellable_if(
             ::core::matches!(__OWN_IMPL.completes, ::core::option::Option::Some(false)),
         )
-        .with_error_text(
-            ::distributed_actor::__macro::error_text!(
-                Result < u64, ::std::string::String >
+        .with_error_rules(
+            ::distributed_actor::__macro::error_rules!(
+                Result < u64, ::std::string::String >,
+                ::distributed_actor::__macro::RequirementIn < < __Checked as
+                ::distributed_actor::__macro::Callable > ::System >
             ),
         );
     ::distributed_actor::__macro::inventory::submit! {

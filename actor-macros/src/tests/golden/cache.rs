@@ -403,8 +403,10 @@ const _: () = {
             of_protocol: false,
             position: 0usize,
         })
-        .with_error_text(
-            actors::__macro::error_text!(::core::result::Result < (), Missing >),
+        .with_error_rules(
+            actors::__macro::error_rules!(
+                ::core::result::Result < (), Missing >, actors::__macro::Postcard
+            ),
         );
     actors::__macro::inventory::submit! {
         actors::__macro::Registered(& __get_info)

@@ -281,7 +281,12 @@ const _: () = {
             of_protocol: true,
             position: 0usize,
         })
-        .with_error_text(::distributed_actor::__macro::error_text!(Result < (), Late >));
+        .with_error_rules(
+            ::distributed_actor::__macro::error_rules!(
+                Result < (), Late >, ::distributed_actor::__macro::RequirementIn <
+                ::distributed_actor::__macro::DefaultSystem >
+            ),
+        );
     #[cfg(unix)]
     ::distributed_actor::__macro::inventory::submit! {
         ::distributed_actor::__macro::Registered(& __wake_info)
@@ -668,6 +673,7 @@ const _: () = {
         }
     }
 };
+#[allow(clippy::unused_async_trait_impl)]
 impl api::Clock for Sundial {
     fn wake(
         &mut self,
@@ -796,6 +802,7 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::Implements<dyn api::Clock> for Sundial {}
 };
+#[allow(clippy::unused_async_trait_impl)]
 impl Light for Sundial {}
 #[allow(
     deprecated,
