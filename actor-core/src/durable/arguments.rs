@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Encodes arguments, followed by the names of their entities. With `is_json`, it writes pieces of JSON, and no names.
-pub(super) fn encode<Q: 'static, Args: Arguments<Q>>(arguments: &Args, is_json: bool) -> Result<Bytes, CodecError> {
+pub(crate) fn encode<Q: 'static, Args: Arguments<Q>>(arguments: &Args, is_json: bool) -> Result<Bytes, CodecError> {
     let mut writer = Writer { out: EncodeBuffer::new(), requirement: PhantomData };
     writer.out.set_json(is_json);
     let (written, names) = EntityNames::collect(|| arguments.record(&mut writer));
@@ -24,7 +24,7 @@ pub(super) fn encode<Q: 'static, Args: Arguments<Q>>(arguments: &Args, is_json: 
 }
 
 /// Decodes arguments, which another version of their method may have `written`.
-pub(super) fn decode<Q: 'static, Args: Arguments<Q>>(
+pub(crate) fn decode<Q: 'static, Args: Arguments<Q>>(
     bytes: Bytes,
     written: Option<Written>,
     context: &DecodeContext,
@@ -35,7 +35,7 @@ pub(super) fn decode<Q: 'static, Args: Arguments<Q>>(
         .unwrap_or_else(|_| Err(CodecError::new("a `Deserialize` impl panicked")))
 }
 
-pub(super) fn unencodable(method: &MethodInfo, why: &dyn Display) -> SystemError {
+pub(crate) fn unencodable(method: &MethodInfo, why: &dyn Display) -> SystemError {
     SystemError::Unencodable { method: method.name().into(), why: why.to_string().into() }
 }
 

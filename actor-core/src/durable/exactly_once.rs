@@ -423,7 +423,7 @@ fn given_id<S: ActorSystem>(
 }
 
 /// Copies the arguments with the system's codec, because they need not be `Clone`.
-pub(super) fn copied<M: Method<A>, A: ?Sized + Callable>(
+pub(crate) fn copied<M: Method<A>, A: ?Sized + Callable>(
     target: &Target<A>,
     args: &M::Args,
 ) -> Result<M::Args, FailureOf<A>>

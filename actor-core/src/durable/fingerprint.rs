@@ -21,11 +21,11 @@ const AS_JSON: bool = true;
 const AS_USUAL: bool = false;
 
 /// Encodes the arguments of a call: as the pieces of JSON if it gets `true`.
-pub(super) type Encode<'a> = &'a dyn Fn(bool) -> Result<Bytes, CodecError>;
+pub(crate) type Encode<'a> = &'a dyn Fn(bool) -> Result<Bytes, CodecError>;
 
 /// Returns a hash of a method and its arguments, which is the same on every node. The order of a map or a set does not
 /// count.
-pub(super) fn fingerprint(method: &MethodInfo, encode: Encode<'_>) -> Result<u64, CodecError> {
+pub(crate) fn fingerprint(method: &MethodInfo, encode: Encode<'_>) -> Result<u64, CodecError> {
     let bytes = match encode(AS_JSON).ok().and_then(|pieces| with_sorted_maps(&pieces, &mut |_| true)) {
         Some(sorted) => sorted.concat().into(),
         None => encode(AS_USUAL)?,

@@ -89,7 +89,7 @@ pub struct Signature {
 }
 
 /// The structure in which each argument is written. `None` stands for that of the parameter's type.
-pub(super) type Written = Arc<[Option<Arc<Schema>>]>;
+pub(crate) type Written = Arc<[Option<Arc<Schema>>]>;
 
 impl Signature {
     /// Describes this program's version of a method.

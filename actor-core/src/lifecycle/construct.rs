@@ -199,7 +199,7 @@ fn keep_made<A: DistributedActor>(actor: &ActorRef<A>, keep: Keep<A::System>) ->
 }
 
 /// The call of a constructor, or of a function that stands for one.
-pub(super) struct Construction<A: DistributedActor, E> {
+pub(crate) struct Construction<A: DistributedActor, E> {
     make: Make<A, E>,
     call: ConstructorCall,
 }
@@ -212,7 +212,7 @@ type Make<A, E> = Box<dyn for<'a> FnOnce(&'a Context<A>, &'a mut Option<Result<A
 type Made<T, E> = Result<Result<T, E>, SystemError>;
 
 /// Returns the result of a construction as its caller on this node gets it.
-pub(super) fn for_caller<T, E, F: From<SystemError>>(made: Made<T, E>) -> Result<T, CallError<E, F>> {
+pub(crate) fn for_caller<T, E, F: From<SystemError>>(made: Made<T, E>) -> Result<T, CallError<E, F>> {
     made.map_err(F::from)?.map_err(CallError::Actor)
 }
 
@@ -224,17 +224,17 @@ impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
     }
 
     /// Creates the call of a function. Errors show `name` in place of a constructor's name.
-    pub(super) fn with(name: &'static str, function: BoxFuture<'static, Result<A, E>>, header: Header) -> Self {
+    pub(crate) fn with(name: &'static str, function: BoxFuture<'static, Result<A, E>>, header: Header) -> Self {
         let make: Make<A, E> = Box::new(|_, made| Box::pin(async move { *made = Some(function.await) }));
         Self { make, call: ConstructorCall::new(name, None, header) }
     }
 
-    pub(super) fn timeout(&self) -> Duration {
+    pub(crate) fn timeout(&self) -> Duration {
         self.call.parts.header.timeout
     }
 
     /// Makes the state of an actor with this context. Ends early if it is cancelled, or at its deadline.
-    pub(super) async fn build(mut self, context: &mut Context<A>) -> Made<A, E> {
+    pub(crate) async fn build(mut self, context: &mut Context<A>) -> Made<A, E> {
         let job = self.call.begin(&context.system, &context.id)?;
         context.scope = job.frame.scope().cloned();
         let mut made = None;

@@ -67,7 +67,7 @@ pub(crate) struct LinkTable<S: ActorSystem> {
     /// The exit reason if something outside the actor stops it, such as the end of a linked actor.
     pub(crate) asked: Option<ExitReason>,
     /// One token for each request to kill this state. Dropping it tells the request that the state is gone.
-    pub(super) kills: Vec<CancelOnDrop>,
+    pub(crate) kills: Vec<CancelOnDrop>,
     /// `true` if the clients have been asked to stop. A *client* is an actor that is stopped before this one.
     pub(super) asked_clients: bool,
     /// Woken when the last client is gone.

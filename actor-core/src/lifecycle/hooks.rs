@@ -99,7 +99,7 @@ pub(crate) fn start<A: DistributedActor>() -> Box<Job<A::System>> {
 }
 
 /// Runs the start hook. Returns `false` if the actor could not start; it then ends.
-pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Context<A>) -> bool {
+pub(crate) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Context<A>) -> bool {
     let settings = context.system().settings();
     let limit = context.me.0.upgrade().map_or(settings.hook_time_max, |me| me.hook_time_max());
     let unless_returned = OnDrop(|| {
@@ -308,7 +308,7 @@ pub(crate) async fn named<A: DistributedActor, T>(
 }
 
 /// Runs a hook whose panic does not end its actor. The panic hook reports it.
-pub(super) fn despite_panic(hook: BoxFuture<'_, ()>) -> BoxFuture<'_, ()> {
+pub(crate) fn despite_panic(hook: BoxFuture<'_, ()>) -> BoxFuture<'_, ()> {
     Box::pin(async move { drop(contained(hook).await) })
 }
 

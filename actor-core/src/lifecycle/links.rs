@@ -163,7 +163,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Returns `true` if the actor or its pool was asked to stop, and serves its clients until they have ended.
-    pub(super) fn serves_last_clients(&self) -> bool {
+    pub(crate) fn serves_last_clients(&self) -> bool {
         let has_asked = |cell: &Self| cell.listeners.get().is_some_and(|it| it.link_state().links.asked_clients);
         has_asked(self) || self.owner().and_then(|owner| owner.front()).is_some_and(|front| has_asked(&front))
     }
@@ -318,7 +318,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Stops the actor after its running method, with an exit reason from outside. The first such reason counts.
-    pub(super) fn stop_because(&self, reason: ExitReason) {
+    pub(crate) fn stop_because(&self, reason: ExitReason) {
         self.listeners().link_state().links.asked.get_or_insert(reason);
         self.stop_itself(Stop::AfterCurrent);
     }

@@ -189,13 +189,13 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
 
     /// Refuses [`supervised`](Self::supervised), for a function whose actor has no supervisor.
     #[track_caller]
-    pub(super) fn assert_unsupervised(&self) {
+    pub(crate) fn assert_unsupervised(&self) {
         assert!(!self.is_supervised, "the option `supervised` is only for a `RestartableActor`");
     }
 
     /// Returns the options of an actor that is neither a pool nor a cloned server.
     #[track_caller]
-    pub(super) fn for_single_actor(self) -> CellOptions<A::System>
+    pub(crate) fn for_single_actor(self) -> CellOptions<A::System>
     where
         A: Sized + 'static,
     {
@@ -269,7 +269,7 @@ impl<S: ActorSystem> CellOptions<S> {
     }
 
     /// Returns the options of a worker whose pool has these. The overflow policy is for the pool's own queue.
-    pub(super) fn of_worker(&self) -> Self {
+    pub(crate) fn of_worker(&self) -> Self {
         let is_blocking = self.is_blocking.or(Some(true));
         Self { overflow: None, evicts: false, dispatcher: self.dispatcher.clone(), is_blocking, ..*self }
     }

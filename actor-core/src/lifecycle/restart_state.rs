@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Tracks whether an actor has a state, and whether it can get another one.
-pub(super) struct RestartState {
+pub(crate) struct RestartState {
     vacancy: Mutex<Vacancy>,
     is_supervised: bool,
 }
@@ -33,29 +33,29 @@ struct Vacancy {
 }
 
 impl RestartState {
-    pub(super) fn new(is_supervised: bool) -> Self {
+    pub(crate) fn new(is_supervised: bool) -> Self {
         Self { vacancy: Mutex::default(), is_supervised }
     }
 
     /// Creates the owner of an actor that waits for its first state.
-    pub(super) fn vacant(is_supervised: bool) -> Self {
+    pub(crate) fn vacant(is_supervised: bool) -> Self {
         let vacant = Some(Box::new(ExitReason::new(Exit::Stopped, "it has not started yet")));
         Self { vacancy: Mutex::new(Vacancy { vacant, ..Vacancy::default() }), is_supervised }
     }
 
     /// Returns `true` if there is no state now, but may be one later.
-    pub(super) fn awaits_restart(&self) -> bool {
+    pub(crate) fn awaits_restart(&self) -> bool {
         let vacancy = lock(&self.vacancy);
         !vacancy.over && vacancy.vacant.is_some()
     }
 
     /// Returns what the last state has requested with `want_restart`.
-    pub(super) fn wants_restart(&self) -> Option<bool> {
+    pub(crate) fn wants_restart(&self) -> Option<bool> {
         lock(&self.vacancy).wants_restart
     }
 
     /// Ends the actor forever: it gets no other state. Does nothing the second time.
-    pub(super) fn end<S: ActorSystem>(&self, cell: &ActorCell<S>, how: Terminated) {
+    pub(crate) fn end<S: ActorSystem>(&self, cell: &ActorCell<S>, how: Terminated) {
         let mut vacancy = lock(&self.vacancy);
         if mem::replace(&mut vacancy.over, true) {
             return;
@@ -65,17 +65,17 @@ impl RestartState {
         if has_state { cell.stop_itself(Stop::Now) } else { cell.finish_vacant(how) }
     }
 
-    pub(super) fn set_supervisor(&self, supervisor: Arc<Waits>) {
+    pub(crate) fn set_supervisor(&self, supervisor: Arc<Waits>) {
         lock(&self.vacancy).supervisor = Some(supervisor);
     }
 
     /// Notes that the actor has a new state.
-    pub(super) fn occupy(&self) {
+    pub(crate) fn occupy(&self) {
         lock(&self.vacancy).vacant = None;
     }
 
     /// Waits until there is no state. Only the task that polled last is woken.
-    pub(super) fn poll_vacant(&self, waker: &Waker) -> Poll<ExitReason> {
+    pub(crate) fn poll_vacant(&self, waker: &Waker) -> Poll<ExitReason> {
         let mut vacancy = lock(&self.vacancy);
         if let Some(reason) = &vacancy.vacant {
             return Poll::Ready((**reason).clone());

@@ -57,13 +57,13 @@ pub fn try_spawn_with<A: DistributedActor, E>(
 }
 
 /// An actor that is not spawned yet, with its id and its context. If dropped before `spawn`, it gives the id back.
-pub(super) struct UnstartedActor<A: DistributedActor> {
+pub(crate) struct UnstartedActor<A: DistributedActor> {
     pub(crate) context: Context<A>,
-    pub(super) assigned: AssignedId<A::System>,
+    pub(crate) assigned: AssignedId<A::System>,
 }
 
 /// An id that no actor has yet, and its system.
-pub(super) struct AssignedId<S: ActorSystem>(Option<(S, S::ActorId)>);
+pub(crate) struct AssignedId<S: ActorSystem>(Option<(S, S::ActorId)>);
 
 impl<S: ActorSystem> AssignedId<S> {
     /// Returns the core of the actor's cell, which takes over the id. The arguments are those of the actor's context.
@@ -107,7 +107,7 @@ impl<A: DistributedActor> UnstartedActor<A> {
     }
 
     /// Spawns the actor and returns its cell. An `owner` can replace its state. `start` is its first job.
-    pub(super) fn spawn_cell(
+    pub(crate) fn spawn_cell(
         self,
         actor: A,
         options: CellOptions<A::System>,
@@ -132,7 +132,7 @@ impl<A: DistributedActor> UnstartedActor<A> {
 /// The start hook may hand out references, so the system has to know the actor first. The state is taken meanwhile, so that
 /// a call which the system delivers at once waits for the hook.
 #[inline]
-pub(super) fn announce_and_start<A: DistributedActor>(cell: &ActorCell<A::System>, start: Option<Box<Job<A::System>>>) {
+pub(crate) fn announce_and_start<A: DistributedActor>(cell: &ActorCell<A::System>, start: Option<Box<Job<A::System>>>) {
     let state = if start.is_some() { cell.mailbox.take_for_later() } else { None };
     cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
     if let (Some(state), Some(start)) = (state, start) {

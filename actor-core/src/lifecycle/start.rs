@@ -179,7 +179,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     }
 
     /// Returns a call of the constructor on this system, with a copy of the arguments.
-    pub(super) fn construction(&self, system: &A::System) -> Result<Construction<A, E>, FailureOf<A>>
+    pub(crate) fn construction(&self, system: &A::System) -> Result<Construction<A, E>, FailureOf<A>>
     where
         A::System: SpawnSystem,
     {

@@ -7,33 +7,33 @@ use crate::{DistributedActor, call::cancel::Latch, cell::Job};
 
 /// Lets an actor proceed in stages.
 #[derive(Default)]
-pub(super) struct StartGate {
-    pub(super) may_start: Latch,
-    pub(super) has_started: Latch,
+pub(crate) struct StartGate {
+    pub(crate) may_start: Latch,
+    pub(crate) has_started: Latch,
     may_take_calls: Latch,
 }
 
 impl StartGate {
     /// Creates a gate that holds back the start.
-    pub(super) fn closed() -> Arc<Self> {
+    pub(crate) fn closed() -> Arc<Self> {
         Arc::default()
     }
 
     /// Creates a gate that holds nothing back, and only reports the start.
-    pub(super) fn opened() -> Arc<Self> {
+    pub(crate) fn opened() -> Arc<Self> {
         let gate = Self::closed();
         gate.open();
         gate
     }
 
     /// Lets the actor start, and then take calls.
-    pub(super) fn open(&self) {
+    pub(crate) fn open(&self) {
         self.may_take_calls.set();
         self.may_start.set();
     }
 
     /// Creates the first job of an actor, which starts it and ends when it may take calls.
-    pub(super) fn job<A: DistributedActor>(self: Arc<Self>) -> Box<Job<A::System>> {
+    pub(crate) fn job<A: DistributedActor>(self: Arc<Self>) -> Box<Job<A::System>> {
         unattended(move |actor: &mut A, context| {
             Box::pin(async move {
                 self.may_start.wait().await;

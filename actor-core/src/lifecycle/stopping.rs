@@ -117,7 +117,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.is_busy() && self.takes_jobs()
     }
 
-    pub(super) fn takes_jobs(&self) -> bool {
+    pub(crate) fn takes_jobs(&self) -> bool {
         let is_vacant = self.0.owner().is_some_and(|owner| owner.is_vacant());
         !is_vacant && !self.0.mailbox.is_stopping() && !self.0.mailbox.has_ended()
     }
@@ -134,7 +134,7 @@ impl<S: ActorSystem> AnyLocal<S> {
 /// A child stops after its parent, when it has run what the parent's hook has sent. Returns the actors that are stopped at
 /// once, and the children that are stopped later. The caller should not keep the children alive, so that those without other
 /// references end with their parents.
-pub(super) fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec<AnyLocal<S>>; 2] {
+pub(crate) fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec<AnyLocal<S>>; 2] {
     let families: HashMap<_, _> = actors.iter().filter_map(Family::of).collect();
     let children: HashSet<_> = families.values().flat_map(|family| &family.children).map(|(id, _)| id).collect();
     let (later, roots): (Vec<_>, Vec<_>) = actors.iter().cloned().partition(|actor| children.contains(&actor.0.id));

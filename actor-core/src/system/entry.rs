@@ -90,7 +90,7 @@ pub(crate) type BeginMethod<S> =
 pub(crate) struct MethodKinds {
     pub(crate) has_async: bool,
     pub(crate) has_interleaving: bool,
-    pub(super) has_conditions: bool,
+    pub(crate) has_conditions: bool,
 }
 
 impl MethodKinds {

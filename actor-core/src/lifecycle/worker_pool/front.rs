@@ -31,7 +31,7 @@ pub(super) struct Front<S: ActorSystem> {
 
 impl<S: ActorSystem> Front<S> {
     /// Gives a front new workers, calls `before_start`, and starts them. The gate learns when all of them have started.
-    pub(super) fn occupy(
+    pub(crate) fn occupy(
         cell: &ActorCell<S>,
         count: usize,
         factory: Arc<dyn AnyFactory<S>>,

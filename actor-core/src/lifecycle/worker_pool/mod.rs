@@ -121,7 +121,7 @@ impl<A: DistributedActor> WorkerFactory<A> {
     }
 
     /// Spawns a pool, and returns its front. The gate of a supervised pool learns when all workers have started.
-    pub(super) fn spawn_cell(
+    pub(crate) fn spawn_cell(
         &self,
         system: &A::System,
         options: CellOptions<A::System>,
@@ -135,7 +135,7 @@ impl<A: DistributedActor> WorkerFactory<A> {
     }
 
     /// Creates the front of a pool that has no workers yet.
-    pub(super) fn vacant_front(
+    pub(crate) fn vacant_front(
         &self,
         system: &A::System,
         options: CellOptions<A::System>,
@@ -150,7 +150,7 @@ impl<A: DistributedActor> WorkerFactory<A> {
     }
 
     /// Gives the front of a pool new workers.
-    pub(super) fn occupy(&self, front: &ActorCell<A::System>, gate: Option<Arc<StartGate>>) {
+    pub(crate) fn occupy(&self, front: &ActorCell<A::System>, gate: Option<Arc<StartGate>>) {
         Front::occupy(front, self.count, self.factory.clone(), gate, &|| ());
     }
 }
