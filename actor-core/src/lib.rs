@@ -7,6 +7,7 @@
 
 mod call;
 mod cell;
+mod context;
 mod durable;
 mod intercept;
 mod lifecycle;
@@ -25,20 +26,17 @@ pub use self::call::proto_ref::ProtoRef;
 pub use self::{
     call::{
         Call,
-        cancel::CancelToken,
         cast::Cast,
         delegated::Delegated,
         forward::{AnyRef, Forward, MethodList},
         group::{Group, broadcast},
         has_budget,
         once::{OnceKey, OnceNumbers, OnceReply, PostMark, PostNumber, Repeat},
-        peer::Peer,
         reference::{ActorRef, Termination, WeakRef},
         remote_call::{CallHeader, IncomingCall, RemoteCall},
-        scope::CallScope,
-        trace::TracePropagator,
     },
     cell::any_local::execute_distributed_target,
+    context::{cancel::CancelToken, peer::Peer, scope::CallScope, trace::TracePropagator},
     durable::{
         entity_context::{EntitySystem, Posting},
         exactly_once::{ExactlyOnce, calendar_distance},
@@ -90,18 +88,18 @@ pub use self::{
 };
 #[doc(hidden)]
 pub use self::{
-    call::{
-        erased_ref::ErasedRef,
-        frame::in_method,
-        header::{Header, Incoming},
-        inherited::Inherited,
-        start_joins::StartJoins,
-        wait_recording::{await_end, await_request},
-        waits::Waits,
-    },
+    call::{erased_ref::ErasedRef, start_joins::StartJoins},
     cell::{
         mailbox::KEPT_LENGTH_MAX,
         overload::{OverloadedActor, overloaded_actors},
+    },
+    context::{
+        frame::in_method,
+        header::{Header, Incoming},
+        inherited::Inherited,
+        own_error::OwnError,
+        wait_recording::{await_end, await_request},
+        waits::Waits,
     },
     durable::kind::{former_kind_of, kind_of},
     lifecycle::{
@@ -125,7 +123,6 @@ pub use self::{
         dead_letter_log::DeadLetterLog,
         instance::find_instance_method,
         internals::Internals,
-        own_error::OwnError,
     },
     tidy_list::push_and_tidy,
 };

@@ -15,7 +15,6 @@ use tracing::Span;
 use super::{
     deadline::Expiry,
     enqueue::{EnqueueMode, WhenFull},
-    frame::{in_method, note_effect},
     overdue::limit_message,
     parts::CallParts,
     result_to::Receiver,
@@ -26,6 +25,7 @@ use crate::{
     SystemError, Target,
     call::{CallOptions, CallStage, begun_already, has_budget, record, refused},
     cell::{ActorCell, Job, Refused, Ticket},
+    context::frame::{in_method, note_effect},
     system::{RemoteNotes, instance::info_of, internals, local_method::not_encoded, method::types_of, report},
 };
 

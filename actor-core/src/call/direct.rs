@@ -5,7 +5,6 @@ use std::{any::Any, task::Context};
 use actor_wire::now_or_never;
 
 use super::{
-    header::Header,
     parts::CallParts,
     result_to::{MethodSource, Receiver, note_result},
     spans::note_thrown,
@@ -13,6 +12,7 @@ use super::{
 use crate::{
     ActorSystem, Callable, Method,
     cell::{AnyActor, Downcast, ViewOf, access::Access},
+    context::header::Header,
     system::{
         BeginMethod,
         any_result::{AnyResult, BegunMethod, ResultSlot},

@@ -11,19 +11,16 @@ use std::{
 use actor_wire::{catch_panic, decode_arguments};
 use bytes::Bytes;
 
-use super::{
-    CallOptions,
-    frame::{MethodFrame, within},
-    peer_answer::PanicPolicy,
-    spans,
-    target::ReferenceOptions,
-};
+use super::{CallOptions, peer_answer::PanicPolicy, spans, target::ReferenceOptions};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, Credential, DecodeContext, DecoderOf, ErrorType,
     HandlerOf, Header, IdOf, IncomingCall, Method, MethodInfo, MethodTypes, OwnError, Permit, Reply, ResultHandler,
-    SystemError, streams,
-    system::{any_result::ResultSlot, encoding::answer_on},
+    SystemError,
+    context::frame::{MethodFrame, within},
+    streams,
     system::{
+        any_result::ResultSlot,
+        encoding::answer_on,
         instance::{Instance, info_of},
         method::types_of,
     },

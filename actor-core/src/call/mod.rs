@@ -3,27 +3,20 @@
 pub(crate) mod abandoned;
 pub(crate) mod any_call;
 mod caller_types;
-pub(crate) mod cancel;
 pub(crate) mod cast;
 pub(crate) mod deadline;
 pub(crate) mod delegated;
 pub(crate) mod direct;
 pub(crate) mod enqueue;
 pub(crate) mod erased_ref;
-pub(crate) mod follow_up;
 pub(crate) mod forward;
-pub(crate) mod frame;
 pub(crate) mod group;
-pub(crate) mod header;
-pub(crate) mod inherited;
 pub(crate) mod local_only;
-pub(crate) mod metadata;
 pub(crate) mod nested;
 pub(crate) mod once;
 mod options;
 pub(crate) mod overdue;
 pub(crate) mod parts;
-pub(crate) mod peer;
 pub(crate) mod peer_answer;
 mod polling;
 pub(crate) mod progress;
@@ -35,15 +28,11 @@ pub(crate) mod reference;
 pub(crate) mod remote_call;
 pub(crate) mod reply_cell;
 pub(crate) mod result_to;
-pub(crate) mod scope;
 pub(crate) mod spans;
 pub(crate) mod start_joins;
 pub(crate) mod stream_arguments;
 pub(crate) mod target;
-pub(crate) mod trace;
 mod unawaited;
-pub(crate) mod wait_recording;
-pub(crate) mod waits;
 pub(crate) mod when_local;
 
 use std::{
@@ -55,7 +44,6 @@ use std::{
 
 use actor_wire::runtime::coop;
 
-pub(crate) use self::options::CallOptions;
 use crate::{
     ActorSystem, BoxFuture, CallError, CallResult, Callable, Delegated, FailureOf, Method, MethodInfo, OwnError, Reply,
     RequirementOf, SystemError, Target,
@@ -64,12 +52,12 @@ use crate::{
         delegated::ReplySource,
         direct::{InPlace, run_method},
         enqueue::Tried,
-        frame::{has_own_budget, may_go_on},
         local_only::not_here,
         peer_answer::PanicPolicy,
         progress::{Progress, Step, count_thrown, counted},
     },
     cell::AnyActor,
+    context::frame::{has_own_budget, may_go_on},
     scheduler::yielding::may_exceed_budget,
     system::{
         any_result::{Awaited, ResultSlot, untyped},
@@ -78,6 +66,8 @@ use crate::{
         method::Unopened,
     },
 };
+
+pub(crate) use self::options::CallOptions;
 
 /// A call of an actor's method: a future that sends nothing until it is first polled.
 ///

@@ -14,11 +14,13 @@ use std::{
 
 use actor_wire::{Instant, Unexecuted, later, lock, now};
 
-use super::{
-    follow_up::Repliers,
-    frame::{in_method, with_open_scope},
+use crate::{
+    CallScope, Header, MethodInfo, Outcome, Settings, SystemError,
+    context::{
+        follow_up::Repliers,
+        frame::{in_method, with_open_scope},
+    },
 };
-use crate::{CallScope, Header, MethodInfo, Outcome, Settings, SystemError};
 
 /// How many calls that have not run a method remembers, for the texts of their errors.
 const UNEXECUTED_MAX: usize = 8;
@@ -26,7 +28,7 @@ const UNEXECUTED_MAX: usize = 8;
 /// What a running method knows of the calls that it has made. Only one thread polls it at a time.
 #[derive(Default)]
 pub(crate) struct NestedCalls {
-    pub(super) repliers: Repliers,
+    pub(crate) repliers: Repliers,
     /// The number of calls so far, apart from those of short `fn`s.
     made: AtomicU32,
     /// The number of calls that have run, or may have.
@@ -45,7 +47,7 @@ impl Clone for NestedCalls {
 impl NestedCalls {
     /// Counts a call, and returns the number of those before it.
     #[inline]
-    pub(super) fn count_made(&self) -> u32 {
+    pub(crate) fn count_made(&self) -> u32 {
         let before = self.made.load(Relaxed);
         self.made.store(before.saturating_add(1), Relaxed);
         before
@@ -77,7 +79,7 @@ impl NestedCalls {
 
 /// Makes the header of a call of `caller`, whose own timeout is `own`. Fails if no time is left, or if the chain of calls is too long.
 #[inline(never)]
-pub(super) fn open(
+pub(crate) fn open(
     caller: CallScope,
     own: Duration,
     ends_at_deadline: &dyn Fn() -> bool,

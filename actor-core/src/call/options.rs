@@ -7,20 +7,22 @@ use tracing::Span;
 
 use super::{
     abandoned::MethodEnding,
-    follow_up::mark_follow_up,
-    frame::{current_metadata, current_trace, has_trace_or_metadata},
-    header::Header,
-    metadata::Metadata,
     nested,
     parts::Unsent,
     spans::{caller_span, message_has_span},
     stream_arguments::Parameters,
     target::Callee,
-    trace::{TRACE_STATE, checked_trace_state, trace_state_in},
 };
 use crate::{
     ActorSystem, Call, CallScope, Callable, Context, Method, MethodInfo, Outcome, Settings, SystemError, TraceParent,
     cell::ActorCell,
+    context::{
+        follow_up::mark_follow_up,
+        frame::{current_metadata, current_trace, has_trace_or_metadata},
+        header::Header,
+        metadata::Metadata,
+        trace::{TRACE_STATE, checked_trace_state, trace_state_in},
+    },
 };
 
 impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {

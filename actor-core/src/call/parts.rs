@@ -9,11 +9,10 @@ use std::{
 use actor_wire::Instant;
 
 use super::{
-    header::Header,
     reply_cell::ReplyReceiver,
     spans::{span_of_caller, span_of_sender},
 };
-use crate::{CancelToken, OnceReply, scheduler::tick::Listed};
+use crate::{CancelToken, OnceReply, context::header::Header, scheduler::tick::Listed};
 
 /// The parts of a call that waits in a mailbox.
 #[derive(Default)]

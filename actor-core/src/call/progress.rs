@@ -13,9 +13,6 @@ use super::{
     any_call::{AnyCall, MethodFacts, SentArguments},
     direct::{Begun, InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
-    follow_up::{mark_follow_up, note_reply},
-    frame::{has_frame, note_effect, with_open_scope},
-    header::Header,
     nested::note_unexecuted,
     overdue::limit_call,
     parts::CallParts,
@@ -24,11 +21,16 @@ use super::{
     result_to::Receiver,
     spans::{mark_current, mark_failed, note_refusal, span_of_caller},
     target::Callee,
-    wait_recording::{keep_wait, record_remote_wait},
 };
 use crate::{
     ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, OwnError, SystemError, SystemFailure,
     cell::ActorCell,
+    context::{
+        follow_up::{mark_follow_up, note_reply},
+        frame::{has_frame, note_effect, with_open_scope},
+        header::Header,
+        wait_recording::{keep_wait, record_remote_wait},
+    },
     streams::sending::SentStreams,
     system::{
         any_result::{AnyResult, Awaited, AwaitedResult},
@@ -60,8 +62,8 @@ enum StartMode {
 
 /// A call during one poll.
 pub(super) struct Progress<'a, 'poll, S: ActorSystem> {
-    pub(super) call: &'poll mut dyn AnyCall<S>,
-    pub(super) method: &'static MethodFacts,
+    pub(crate) call: &'poll mut dyn AnyCall<S>,
+    pub(crate) method: &'static MethodFacts,
     pub(super) info: &'static MethodInfo,
     pub(super) callee: Callee<'a, S>,
     pub(super) options: &'poll mut CallOptions,

@@ -15,16 +15,18 @@ use actor_wire::runtime::PanicWatch;
 use super::{
     abandoned::MethodEnding,
     deadline::Expiry,
-    header::Header,
     parts::CallParts,
     reply_cell::{CountLate, ReplyCell, ReplyReceiver, Waited},
     result_to::{Receiver, ResultCell},
-    wait_recording::record_wait,
-    waits::{Turn, Wait, WaitFor, Waits},
 };
 use crate::{
     ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
     cell::{ActorCell, Ticket},
+    context::{
+        header::Header,
+        wait_recording::record_wait,
+        waits::{Turn, Wait, WaitFor, Waits},
+    },
     scheduler::tick::Listed,
     system::any_result::{AnyResult, AwaitedResult},
 };
@@ -107,7 +109,7 @@ impl<S: ActorSystem> PendingReply<S> {
 
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
-    pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
+    pub(crate) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
         Self {
             reply,
             actor,

@@ -5,9 +5,10 @@ use std::{fmt, sync::Arc, time::Duration};
 use actor_wire::{FOR_EVER, Instant, RareFields, forms, now};
 use serde::{Deserialize, Serialize};
 
-use super::{caller_types, header::Header};
+use super::caller_types;
 use crate::{
     ActorSystem, CallScope, ChainLink, MethodInfo, MethodTypes, OnceId, OnceReply, Repeat, SystemError, TraceParent,
+    context::header::Header,
 };
 
 /// The deadline, parent and trace that are sent with a call to another node.

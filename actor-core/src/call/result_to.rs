@@ -7,16 +7,11 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use super::{
-    frame::{report_failure, running_method},
-    parts::CallParts,
-    peer_answer::PeerAnswer,
-    reply_cell::ReplyCell,
-    spans::note_thrown,
-};
+use super::{parts::CallParts, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
 use crate::{
     ActorSystem, ErrorType, Header, Never, OwnError, Permit, SystemError,
     cell::{access::Access, spare},
+    context::frame::{report_failure, running_method},
     system::any_result::{AnyResult, BegunMethod},
 };
 

@@ -7,13 +7,13 @@ use std::fmt;
 use actor_wire::system_error;
 use tracing::{Instrument, Span, field::Empty, level_filters::LevelFilter};
 
-use super::{
-    frame::{in_method, in_own_span, running_method, with_own_span},
-    header::Header,
-    trace::{TracePropagator, trace_state_in},
-};
 use crate::{
     BoxFuture, CallScope, ErrorType, MethodInfo, OneLine, OwnError, Settings, SystemError, SystemFailure, TraceParent,
+    context::{
+        frame::{in_method, in_own_span, running_method, with_own_span},
+        header::Header,
+        trace::{TracePropagator, trace_state_in},
+    },
 };
 
 const TARGET: &str = "distributed_actor";

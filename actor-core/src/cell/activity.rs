@@ -24,9 +24,8 @@ use super::{
     task::Rest,
 };
 use crate::{
-    ActorSystem, MethodInfo, SystemError, Terminated,
-    call::frame::MethodKind,
-    catch_panic,
+    ActorSystem, MethodInfo, SystemError, Terminated, catch_panic,
+    context::frame::MethodKind,
     lifecycle::hooks::StopHookRun,
     scheduler::{
         estimate::{Estimate, RunMode, is_sample},

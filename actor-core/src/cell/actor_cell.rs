@@ -22,11 +22,9 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, DeadLetter, ExitReason, MethodInfo, SystemError, Terminated, WeakAnyLocal,
-    call::{
-        abandoned::MethodEnding,
-        enqueue::Stop,
+    call::{abandoned::MethodEnding, enqueue::Stop, parts::Purpose},
+    context::{
         frame::PanicText,
-        parts::Purpose,
         wait_recording::record_wait,
         waits::{WaitFor, Waits},
     },

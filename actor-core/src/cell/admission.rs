@@ -26,11 +26,13 @@ use crate::{
         any_call::AnyCall,
         direct::{Attempt, Begun, Recipient},
         enqueue::{EnqueueMode, Tried, WhenFull},
+    },
+    catch_panic,
+    context::{
         frame::{MethodKind, note_effect},
         header::Header,
         scope::Named,
     },
-    catch_panic,
     scheduler::{dispatcher::Entered, estimate::RunMode, inline::has_stack_left},
 };
 

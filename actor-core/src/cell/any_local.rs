@@ -12,11 +12,9 @@ use actor_wire::{OnDrop, forms};
 use crate::{
     ActorState, ActorSystem, AnyLocal, Callable, CancelToken, Incoming, IncomingCall, Local, MethodInfo, MethodTypes,
     ResultHandler, SystemError, Terminated, WeakAnyLocal,
-    call::{
-        cancel::QueuesCalls,
-        enqueue::{EnqueueMode, Stop, WhenFull},
-    },
+    call::enqueue::{EnqueueMode, Stop, WhenFull},
     cell::{ActorCell, Counted, Job},
+    context::cancel::QueuesCalls,
     lifecycle::end_listeners::Ended,
 };
 

@@ -25,10 +25,8 @@ use super::{
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError,
-    call::{
-        frame::{MethodKind, PanicText, catch_without_frame},
-        result_to::{MethodSource, Receiver},
-    },
+    call::result_to::{MethodSource, Receiver},
+    context::frame::{MethodKind, PanicText, catch_without_frame},
     scheduler::budget::{return_without_budget, without_budget},
     system::any_result::BegunMethod,
 };

@@ -32,7 +32,8 @@ use super::{
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError,
-    call::{frame::notice_yield, queued::PendingReply, result_to::note_result, spans::is_in_other_span},
+    call::{queued::PendingReply, result_to::note_result, spans::is_in_other_span},
+    context::frame::notice_yield,
     scheduler::tick::{Listed, TICK},
     system::any_result::{AnyResult, BegunMethod},
 };

@@ -17,7 +17,7 @@ use actor_wire::{Instant, later, now, runtime::workers};
 use super::{ActorCell, CellCore, references::Fate, released::ReleasedEnds};
 use crate::{
     ActorSystem, AnyLocal,
-    call::waits::{Changes, Reach, WaitFor, Waits},
+    context::waits::{Changes, Reach, WaitFor, Waits},
     lifecycle::hooks::within_limit,
     yield_now,
 };

@@ -30,9 +30,9 @@ use crate::{
         any_call::{AnyCall, MethodFacts},
         direct::{Attempt, Begun, Recipient},
         enqueue::panicked,
-        frame::{MethodKind, as_method},
         parts::Purpose,
     },
+    context::frame::{MethodKind, as_method},
     scheduler::{
         blocking::outside_runtime,
         budget::return_without_budget,

@@ -15,7 +15,8 @@ use actor_wire::{Instant, lock, now, store_waker};
 
 use super::mailbox::{LongRun, blocked_time};
 use crate::{
-    call::{parts::Purpose, scope::Named},
+    call::parts::Purpose,
+    context::scope::Named,
     scheduler::{
         coarse_clock,
         next_task::{wake_actor, wake_after_methods},

@@ -19,12 +19,14 @@ use crate::{
         abandoned::{MethodEnding, RemoteCaller},
         delegated::ReplySource,
         enqueue::panicked,
-        frame::{MethodFrame, within},
-        header::Header,
         parts::CallParts,
         reply_cell::ReplyReceiver,
         result_to::Receiver,
         spans::JobSpans,
+    },
+    context::{
+        frame::{MethodFrame, within},
+        header::Header,
     },
     system::any_result::ResultSlot,
 };

@@ -17,12 +17,12 @@ use crate::{
         any_call::{AnyCall, MethodFacts, TypedCall},
         direct::{Recipient, may_begin_now},
         enqueue::{EnqueueMode, Tried},
-        header::Header,
         parts::CallParts,
         peer_answer::{OnceAnswer, PanicPolicy, PeerAnswer},
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
+    context::header::Header,
     streams,
     system::{
         AnyEntry,

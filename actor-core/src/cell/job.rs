@@ -20,12 +20,11 @@ use crate::{
     ActorSystem, Arguments, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Local, Method,
     MethodInfo, Outcome, Protocol, ProtocolContext, SystemError,
     call::{
-        frame::MethodKind,
-        header::Header,
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::{MethodSource, Receiver},
     },
+    context::{frame::MethodKind, header::Header},
     system::{
         AnyEntry, BeginMethod,
         any_result::{BegunMethod, ResultSlot},

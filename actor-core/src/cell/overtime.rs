@@ -8,7 +8,8 @@ use std::sync::{Arc, OnceLock, Weak};
 use super::ActorCell;
 use crate::{
     ActorSystem, CancelToken, Header, Outcome,
-    call::{cancel::CancelOnDrop, parts::CallParts, reply_cell::ReplyReceiver},
+    call::{parts::CallParts, reply_cell::ReplyReceiver},
+    context::cancel::CancelOnDrop,
     scheduler::tick::Listed,
 };
 

@@ -1,7 +1,7 @@
 //! What a panic means for an actor: it ends, unless it was spawned with `resume_after_panic`.
 
 use super::{ActorCell, CellState, JobEnd, running_job::RunningJob};
-use crate::{ActorSystem, Terminated, call::frame::PanicText};
+use crate::{ActorSystem, Terminated, context::frame::PanicText};
 
 impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn resumes_after_panic(&self) -> bool {

@@ -15,9 +15,9 @@ use crate::{
     ActorSystem, CancelToken, Measured, Outcome,
     call::{
         abandoned::{CallerWatch, IfHanging, MethodEnding},
-        frame::MethodKind,
         result_to::Delivering,
     },
+    context::frame::MethodKind,
     scheduler::next_task::begin_long_method,
 };
 

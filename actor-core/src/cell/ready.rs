@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     ActorSystem, Terminated,
-    call::frame::{as_method, notice_yield},
+    context::frame::{as_method, notice_yield},
     scheduler::{estimate::RunMode, pool::Ready, turns::UNKNOWN_NANOS},
 };
 

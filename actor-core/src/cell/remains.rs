@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture,
-    call::cancel::Latch,
+    context::cancel::Latch,
     lifecycle::hooks::within_limit,
     scheduler::abandon::DropInLoop,
     system::{SharedContext, internals},

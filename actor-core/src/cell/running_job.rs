@@ -23,10 +23,12 @@ use crate::{
     call::{
         deadline::Expiry,
         enqueue::panicked,
-        frame::{MethodFrame, MethodKind, OpensScope, PanicText},
-        header::Header,
         parts::{CallParts, Purpose},
         spans::{JobSpans, callee_span, span_of_caller},
+    },
+    context::{
+        frame::{MethodFrame, MethodKind, OpensScope, PanicText},
+        header::Header,
     },
     scheduler::{estimate::RunMode, next_task::note_long_wait},
     statistics::Calling,

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, CallScope, Ending, ExitReason, MethodInfo, Presence, Terminated,
-    call::{frame::PanicText, waits::Waits},
+    context::{frame::PanicText, waits::Waits},
     system::{AnyEntry, SharedContext, any_result::BegunMethod},
 };
 

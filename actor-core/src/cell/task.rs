@@ -17,10 +17,8 @@ use actor_wire::{drop_safely, now};
 use super::{ActorCell, CellState, Envelope, PendingMethod, activity::Runner, scheduling::TaskThread};
 use crate::{
     ActorSystem, Terminated,
-    call::{
-        frame::{as_method, notice_yield},
-        parts::Purpose,
-    },
+    call::parts::Purpose,
+    context::frame::{as_method, notice_yield},
     scheduler::{
         abandon::abandon,
         inline::begin_to_run,

@@ -23,9 +23,9 @@ use crate::{
     MethodInfo, OwnError, Terminated,
     call::{
         enqueue::WhenFull,
-        frame::MethodKind,
         result_to::{Receiver, drop_result},
     },
+    context::frame::MethodKind,
     system::{Message, MethodKinds, Open, SharedContext, any_result::BegunMethod, method::kind_of},
 };
 

@@ -14,8 +14,6 @@ use actor_wire::{after, now, now_or_never};
 use bytes::Bytes;
 
 use super::arguments;
-#[cfg(feature = "keys")]
-use super::fingerprint::{fingerprint, of_other_versions, stable_hash};
 use crate::{
     ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, DecodeContext, FailureOf,
     InvocationDecoder, Method, MethodInfo, NameTable, Never, OnceId, OnceKey, OnceReply, Outcome, Pauses, Repeat,
@@ -24,9 +22,6 @@ use crate::{
         self, CallOptions, CallStage,
         any_call::{AnyCall, MethodFacts, SentArguments, TypedCall},
         enqueue::EnqueueMode,
-        follow_up::{mark_follow_up, note_reply},
-        frame::{note_effect, with_open_scope},
-        header::Header,
         local_only::check_encodable,
         once::{self, OnceTicket},
         overdue::limit_call,
@@ -38,12 +33,20 @@ use crate::{
         target::Callee,
     },
     cell::ActorCell,
+    context::{
+        follow_up::{mark_follow_up, note_reply},
+        frame::{note_effect, with_open_scope},
+        header::Header,
+    },
     system::{
         any_result::{AnyResult, ResultSlot},
         encoding::record_with,
         instance::info_of,
     },
 };
+
+#[cfg(feature = "keys")]
+use super::fingerprint::{fingerprint, of_other_versions, stable_hash};
 
 /// A call that takes effect once, however often it has to be sent: see [`Call::exactly_once`].
 #[must_use = "a call does nothing until it is awaited"]

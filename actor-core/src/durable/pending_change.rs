@@ -9,7 +9,7 @@ use std::{
 
 use actor_wire::{OnDrop, lock};
 
-use crate::call::frame::{as_stored_method, in_stored_method, in_unloading};
+use crate::context::frame::{as_stored_method, in_stored_method, in_unloading};
 
 thread_local! {
     /// The change of the running method, once it was asked for.

@@ -7,12 +7,9 @@ use crate::{
     ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DecodeContext,
     DistributedActor, FailureOf, Header, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target,
     ThrownOf, ValueOf,
-    call::{CallStage, begun_already},
-    call::{
-        any_call::TypedCall,
+    call::{CallStage, any_call::TypedCall, begun_already, local_only::check_encodable, record},
+    context::{
         frame::{MethodFrame, within},
-        local_only::check_encodable,
-        record,
         trace::TRACE_STATE,
     },
     system::{

@@ -30,7 +30,6 @@ use crate::{
     OnceReply, Outcome, Presence, SpawnOptions, SystemError,
     call::{
         enqueue::Stop,
-        frame::as_unloading,
         once::user_in,
         parts::Purpose,
         reply_cell::{ReplyCell, ReplyReceiver},
@@ -40,6 +39,7 @@ use crate::{
         Remains, StateOwner,
         access::{Access, TypedActor},
     },
+    context::frame::as_unloading,
     lifecycle::hooks,
 };
 

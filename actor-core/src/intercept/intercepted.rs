@@ -5,7 +5,7 @@ use std::{any::Any, fmt, future::poll_fn, mem, sync::Arc, task::Poll};
 use actor_wire::{Instant, forms::USER};
 
 use super::{ended::Ended, run::Run, state::Shared};
-use crate::{CallScope, Credential, Header, MethodInfo, Peer, SystemError, call::metadata::Metadata};
+use crate::{CallScope, Credential, Header, MethodInfo, Peer, SystemError, context::metadata::Metadata};
 
 /// A call or a one-way message on its way through an [`Interceptor`](super::interceptor::Interceptor).
 ///

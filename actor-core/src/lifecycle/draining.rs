@@ -10,7 +10,7 @@ use actor_wire::{Instant, after, now};
 use super::hooks::within_limit;
 use crate::{
     ActorIdentity, ActorSystem, AnyLocal,
-    call::cancel::Latch,
+    context::cancel::Latch,
     scheduler::{pool::RunOnce, round::submit_elsewhere},
 };
 

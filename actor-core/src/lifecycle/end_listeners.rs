@@ -13,8 +13,8 @@ use tokio::sync::SetOnce;
 use super::link::{ActorEnd, LinkKind};
 use crate::{
     ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
-    call::{cancel::CancelOnDrop, waits::Waits},
     cell::{ActorCell, caller_polled::CallerSlot, input_calls::InputCalls, overload::Overload},
+    context::{cancel::CancelOnDrop, waits::Waits},
     scheduler::delegations::Delegations,
     system::SharedContext,
 };

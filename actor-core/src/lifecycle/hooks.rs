@@ -18,13 +18,10 @@ use super::{context::panicked_in, tasks::contained};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason,
     Settings, Terminated,
-    call::{
-        deadline::Expiry,
-        enqueue::Stop,
-        frame::{MethodFrame, within},
-    },
+    call::{deadline::Expiry, enqueue::Stop},
     catch_panic,
     cell::{ActorCell, ActorType, CellState, Job, access::TypedActor, named::WeakNamed},
+    context::frame::{MethodFrame, within},
     scheduler::next_task::begin_long_method,
     system::abilities,
 };

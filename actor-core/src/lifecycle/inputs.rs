@@ -19,15 +19,14 @@ use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Local,
     Method, MethodInfo, Outcome, SystemError,
     call::{
-        CallOptions,
-        cancel::Latch,
+        CallOptions, CallStage, begun_already,
         enqueue::{EnqueueMode, WhenFull},
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    call::{CallStage, begun_already},
     cell::{ActorCell, CellCore, Job},
+    context::cancel::Latch,
     system::instance::info_of,
 };
 

@@ -4,7 +4,8 @@ use std::future::pending;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, FailureOf, SystemError, Terminated,
-    call::{cancel::CancelOnDrop, enqueue::Stop, wait_recording::await_request},
+    call::enqueue::Stop,
+    context::{cancel::CancelOnDrop, wait_recording::await_request},
     push_and_tidy,
 };
 

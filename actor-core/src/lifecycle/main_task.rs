@@ -15,7 +15,7 @@ use actor_wire::{lock, now};
 
 use crate::{
     ActorSystem, BoxFuture,
-    call::frame::as_main,
+    context::frame::as_main,
     scheduler::{
         actor_runtime::ActorRuntime,
         pool::Ready,

@@ -10,8 +10,9 @@ use actor_wire::{lock, wake};
 
 use crate::{
     ActorSystem, Exit, ExitReason, Terminated,
-    call::{enqueue::Stop, waits::Waits},
+    call::enqueue::Stop,
     cell::{ActorCell, CellState, Remains, StateOwner},
+    context::waits::Waits,
 };
 
 /// Tracks whether an actor has a state, and whether it can get another one.

@@ -20,8 +20,9 @@ use super::{
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
     Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
-    call::{CallOptions, enqueue::Stop, waits::Waits},
+    call::{CallOptions, enqueue::Stop},
     cell::{ActorCell, CellCore, access::TypedActor},
+    context::waits::Waits,
     scheduler::dispatcher::Dispatcher,
 };
 

@@ -16,7 +16,8 @@ use crate::{
     ActorRef, ActorSystem, Arguments, BoxFuture, CallError, Callable, CodecError, Constructor, DecodeContext,
     DecoderOf, DistributedActor, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never, RemoteCall, Reply,
     RequirementOf, Started, SystemError,
-    call::{CallOptions, header::Header, stream_arguments::Parameters},
+    call::{CallOptions, stream_arguments::Parameters},
+    context::header::Header,
     system::constructor::constructor_types,
 };
 

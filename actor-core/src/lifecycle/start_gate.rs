@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::hooks::{run_start, unattended};
-use crate::{DistributedActor, call::cancel::Latch, cell::Job};
+use crate::{DistributedActor, cell::Job, context::cancel::Latch};
 
 /// Lets an actor proceed in stages.
 #[derive(Default)]

@@ -9,8 +9,9 @@ use actor_wire::{OnDrop, lock};
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal,
-    call::{cancel::Latch, enqueue::Stop, reference::stop_remote, wait_recording::await_request},
+    call::{enqueue::Stop, reference::stop_remote},
     cell::{ActorCell, Job},
+    context::{cancel::Latch, wait_recording::await_request},
 };
 
 /// When an actor is to stop.

@@ -13,7 +13,7 @@ use actor_wire::{drop_safely, lock};
 
 use super::main_task::MainTask;
 use crate::{
-    ActorSystem, BoxFuture, Callable, CancelToken, Context, call::cancel::CancelOnDrop, catch_panic, cell::Job,
+    ActorSystem, BoxFuture, Callable, CancelToken, Context, catch_panic, cell::Job, context::cancel::CancelOnDrop,
     push_and_tidy, scheduler::cohort::Membership, system::SharedContext,
 };
 

@@ -11,10 +11,8 @@ use actor_wire::{Instant, after, lock, now};
 
 use super::inputs::Input;
 use crate::{
-    ActorRef, ActorSystem, Call, CancelToken, Context, DistributedActor, Local, Method,
-    call::{CallOptions, cancel::Latch},
-    cell::OnFailure,
-    later,
+    ActorRef, ActorSystem, Call, CancelToken, Context, DistributedActor, Local, Method, call::CallOptions,
+    cell::OnFailure, context::cancel::Latch, later,
 };
 
 /// Delayed or periodic work of an actor.

@@ -7,7 +7,7 @@ use std::{
 
 use actor_wire::lock;
 
-use crate::call::cancel::Latch;
+use crate::context::cancel::Latch;
 
 /// The work that has begun since the last [`close`](Self::close).
 #[derive(Default)]

@@ -37,7 +37,7 @@ use super::{
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
 };
-use crate::{ActorSystem, Settings, call::frame::as_method};
+use crate::{ActorSystem, Settings, context::frame::as_method};
 
 /// Waiting work that takes longer than this is worth another thread, in nanoseconds.
 const BACKLOG_MAX: u32 = 50_000;

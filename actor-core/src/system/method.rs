@@ -7,11 +7,11 @@ use actor_wire::Described;
 use crate::{
     Arguments, CallError, CallScope, Callable, Context, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply,
     RequirementOf,
-    call::frame::MethodKind,
     cell::{
         AnyActor,
         access::{Lend, LentState, TypedActor, no_state},
     },
+    context::frame::MethodKind,
     system::{LendOf, Message, Open, assertions::ReentrantState, instance::Instance},
 };
 

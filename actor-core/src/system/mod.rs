@@ -22,7 +22,6 @@ pub(crate) mod interface;
 pub(crate) mod internals;
 pub(crate) mod local_method;
 pub(crate) mod method;
-pub(crate) mod own_error;
 pub(crate) mod packed;
 pub(crate) mod presence;
 pub(crate) mod protocol;
@@ -327,7 +326,7 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
 
     /// Returns a new number for a call that makes further calls. It must be unique across all nodes.
     fn mint_call_id(&self) -> u64 {
-        crate::call::scope::random_call_id()
+        crate::context::scope::random_call_id()
     }
 
     /// Returns the numbers of calls that are to take effect once. Actors that store results need them to know which

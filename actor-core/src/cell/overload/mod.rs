@@ -18,8 +18,6 @@ use std::{
 
 use actor_wire::{Instant, lock, now, runtime::workers};
 
-pub use self::report::{OverloadedActor, overloaded_actors};
-pub(crate) use self::{approach::Approach, report::Overloads};
 use self::{
     approach::Entrances,
     report::{Report, report},
@@ -28,9 +26,13 @@ use self::{
 use super::{ActorCell, Envelope};
 use crate::{
     ActorSystem, CallScope, CancelToken, SystemError,
-    call::{cancel::CancelOnDrop, header::Header, parts::CallParts},
+    call::parts::CallParts,
+    context::{cancel::CancelOnDrop, header::Header},
     scheduler::next_task::free_next_task,
 };
+
+pub use self::report::{OverloadedActor, overloaded_actors};
+pub(crate) use self::{approach::Approach, report::Overloads};
 
 /// What a cell knows of its overload.
 #[derive(Default)]

@@ -8,8 +8,8 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, MethodInfo,
-    call::frame::MethodKind,
     cell::{AnyActor, AnyWork, Job, JobHead, access::Access, nothing},
+    context::frame::MethodKind,
     scheduler::{blocking::outside_runtime, budget::without_budget},
 };
 

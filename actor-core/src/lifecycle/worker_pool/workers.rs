@@ -21,11 +21,11 @@ use crate::{
     ActorSystem, BoxFuture, Exit, ExitReason, Terminated,
     call::{
         enqueue::{EnqueueMode, Stop, WhenFull},
-        frame::as_method,
         parts::Purpose,
     },
     catch_panic,
     cell::{ActorCell, ActorType, CellCore, CellState, Envelope, Job, PendingMethod, StateOwner},
+    context::frame::as_method,
     lifecycle::{options::CellOptions, start_gate::StartGate},
 };
 

@@ -33,7 +33,7 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, CancelToken, SystemError,
-    call::{cancel::CancelOnDrop, frame::as_method},
+    context::{cancel::CancelOnDrop, frame::as_method},
     wake_later,
 };
 

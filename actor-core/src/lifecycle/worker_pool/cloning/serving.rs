@@ -17,7 +17,6 @@ use crate::{
     ActorSystem, MethodInfo, ResultHandler,
     call::{
         enqueue::{Stop, panicked},
-        frame::{MethodKind, PanicText, as_method},
         parts::Purpose,
     },
     catch_panic,
@@ -28,6 +27,7 @@ use crate::{
         input_calls::pause_if_unreferenced,
         mailbox::LongRun,
     },
+    context::frame::{MethodKind, PanicText, as_method},
 };
 
 /// The future that holds the original while calls run on its clones. To the cell, it is one pending method.

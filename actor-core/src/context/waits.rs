@@ -30,8 +30,8 @@ pub struct Waits {
 
 /// A wait for another actor or supervisor. It lasts until it is dropped.
 pub(crate) struct Wait {
-    pub(super) other: Arc<Waits>,
-    pub(super) awaited: WaitFor,
+    pub(crate) other: Arc<Waits>,
+    pub(crate) awaited: WaitFor,
     pub(super) since: Instant,
     /// Returns `false` for an actor in the chain of calls that has given up its call since.
     pub(super) holds_up: Box<dyn Fn(&Waits) -> bool + Send + Sync>,
@@ -105,7 +105,7 @@ impl Waits {
         wait
     }
 
-    pub(super) fn add(&self, wait: &Arc<Wait>) {
+    pub(crate) fn add(&self, wait: &Arc<Wait>) {
         push_and_tidy(&mut lock(&self.list), Arc::downgrade(wait), |known| known.strong_count() > 0);
         self.note_change();
     }

@@ -23,13 +23,13 @@ pub(crate) struct Metadata {
 /// The two sources of a call's metadata.
 pub(super) struct MetadataParts {
     /// What the caller has set for this call.
-    pub(super) own: Metadata,
+    pub(crate) own: Metadata,
     /// The metadata of the method that makes the call.
-    pub(super) inherited: Arc<Metadata>,
+    pub(crate) inherited: Arc<Metadata>,
 }
 
 impl Metadata {
-    pub(super) fn user(&self) -> Option<&str> {
+    pub(crate) fn user(&self) -> Option<&str> {
         self.get(USER)
     }
 

@@ -13,8 +13,8 @@ use std::{
 
 use actor_wire::OnDrop;
 
-use super::{abandoned::MethodEnding, header::Header, metadata::Metadata, scope::Named, waits::Waits};
-use crate::{CallScope, MethodInfo, OwnError, TraceParent, catch_panic};
+use super::{header::Header, metadata::Metadata, scope::Named, waits::Waits};
+use crate::{CallScope, MethodInfo, OwnError, TraceParent, call::abandoned::MethodEnding, catch_panic};
 
 // One pointer, because the processor stalls if it copies a wider value that was just written in parts.
 scoped_tls_hkt::scoped_thread_local!(static CURRENT: for<'a> &'a Current<'a>);
@@ -235,7 +235,7 @@ pub(crate) fn with_open_scope(look: impl FnOnce(&CallScope)) {
 
 /// Returns `true` if this thread polls a method that can make calls of its own.
 #[inline]
-pub(super) fn has_frame() -> bool {
+pub(crate) fn has_frame() -> bool {
     MODE.get().has(HAS_FRAME)
 }
 
@@ -256,7 +256,7 @@ pub(crate) fn note_effect() {
 
 /// Returns the method of the current frame. A `fn` that runs without a frame finds that of its caller.
 #[cold]
-pub(super) fn running_method() -> Option<&'static MethodInfo> {
+pub(crate) fn running_method() -> Option<&'static MethodInfo> {
     if CURRENT.is_set() { CURRENT.with(|current| current.frame.method) } else { None }
 }
 
@@ -369,13 +369,13 @@ fn with_flag<R>(flag: u32, run: impl FnOnce() -> R) -> R {
 }
 
 /// Runs a part of a call whose own span was just entered.
-pub(super) fn with_own_span(run: &mut dyn FnMut()) {
+pub(crate) fn with_own_span(run: &mut dyn FnMut()) {
     let _restore = RestoreMode(MODE.replace(Mode(MODE.get().0 | IN_OWN_SPAN)));
     run();
 }
 
 #[inline]
-pub(super) fn in_own_span() -> bool {
+pub(crate) fn in_own_span() -> bool {
     MODE.get().has(IN_OWN_SPAN)
 }
 

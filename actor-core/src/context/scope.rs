@@ -13,14 +13,18 @@ use actor_wire::{
 };
 
 use super::{
-    abandoned::{MethodEnding, RemoteCaller},
     header::Header,
     metadata::{Metadata, MetadataParts},
-    nested::NestedCalls,
     trace::{TRACE_STATE, checked_trace_state},
     waits::Waits,
 };
-use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent};
+use crate::{
+    BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent,
+    call::{
+        abandoned::{MethodEnding, RemoteCaller},
+        nested::NestedCalls,
+    },
+};
 
 /// The method's name for a stop hook in a chain of calls. A chain has no other field for that on the wire.
 const STOP_HOOK: &str = "#[on_stop]";
@@ -191,7 +195,7 @@ impl CallScope {
     }
 
     /// Returns `parent` with the metadata of one call: the values that its caller has set, and the `inherited` ones.
-    pub(super) fn with_own_metadata(
+    pub(crate) fn with_own_metadata(
         parent: Option<Self>,
         own: &Metadata,
         inherited: Option<Arc<Metadata>>,

@@ -64,7 +64,7 @@ pub async fn await_end<F: Future>(
 }
 
 /// Records a call to another node, if a child waits for it.
-pub(super) fn record_remote_wait(caller: &CallScope) -> Option<Arc<Wait>> {
+pub(crate) fn record_remote_wait(caller: &CallScope) -> Option<Arc<Wait>> {
     // A stop hook does not wait for input.
     let may_be_long_poll = caller.first_of_child()?.is_call();
     Some(record_in_chain(caller, Arc::default(), WaitFor::Reply { may_be_long_poll }))
@@ -72,7 +72,7 @@ pub(super) fn record_remote_wait(caller: &CallScope) -> Option<Arc<Wait>> {
 
 /// Returns a call to another node that keeps `wait` until it ends.
 #[inline]
-pub(super) fn keep_wait<S: ActorSystem>(call: Awaited<'_, S>, wait: Option<Arc<Wait>>) -> Awaited<'_, S> {
+pub(crate) fn keep_wait<S: ActorSystem>(call: Awaited<'_, S>, wait: Option<Arc<Wait>>) -> Awaited<'_, S> {
     match wait {
         Some(wait) => Box::pin(CallOfChild { call, _wait: wait }),
         None => call,
