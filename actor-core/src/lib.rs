@@ -14,6 +14,7 @@ mod lifecycle;
 mod scheduler;
 mod statistics;
 mod streams;
+mod sync;
 mod system;
 mod tidy_list;
 
@@ -67,7 +68,7 @@ pub use self::{
             spawn_pool, spawn_pool_with,
         },
     },
-    scheduler::{dispatcher::Dispatcher, next_task::wake_later, yielding::yield_now},
+    scheduler::{dispatcher::Dispatcher, next_task::wake_later, settings::Settings, yielding::yield_now},
     statistics::{
         CallSide, Calling, ChildReport, DescribeSupervisor, DurationTotals, ErrorType, ExitEvent, FailureEvent,
         FlowTotals, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport,
@@ -83,7 +84,6 @@ pub use self::{
         method::{CallResult, DeclaredOf, Method, Returned, ThrownOf, ValueOf},
         presence::Presence,
         protocol::{Protocol, ProtocolContext},
-        settings::Settings,
     },
 };
 #[doc(hidden)]

@@ -12,8 +12,7 @@ use std::{
 
 use actor_wire::{Instant, LogLimit, after, lock};
 
-use super::deadline::Expiry;
-use crate::{ActorSystem, BoxFuture, CancelToken, MethodInfo, push_and_tidy};
+use crate::{ActorSystem, BoxFuture, CancelToken, MethodInfo, push_and_tidy, scheduler::deadline::Expiry};
 
 /// What a method does when its caller gives up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

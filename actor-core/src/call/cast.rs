@@ -13,7 +13,6 @@ use actor_wire::{FOR_EVER, Instant, now_or_never, system_error};
 use tracing::Span;
 
 use super::{
-    deadline::Expiry,
     enqueue::{EnqueueMode, WhenFull},
     overdue::limit_message,
     parts::CallParts,
@@ -26,6 +25,7 @@ use crate::{
     call::{CallOptions, CallStage, begun_already, has_budget, record, refused},
     cell::{ActorCell, Job, Refused, Ticket},
     context::frame::{in_method, note_effect},
+    scheduler::deadline::Expiry,
     system::{RemoteNotes, instance::info_of, internals, local_method::not_encoded, method::types_of, report},
 };
 

@@ -4,7 +4,6 @@ pub(crate) mod abandoned;
 pub(crate) mod any_call;
 mod caller_types;
 pub(crate) mod cast;
-pub(crate) mod deadline;
 pub(crate) mod delegated;
 pub(crate) mod direct;
 pub(crate) mod enqueue;

@@ -14,7 +14,6 @@ use actor_wire::runtime::PanicWatch;
 
 use super::{
     abandoned::MethodEnding,
-    deadline::Expiry,
     parts::CallParts,
     reply_cell::{CountLate, ReplyCell, ReplyReceiver, Waited},
     result_to::{Receiver, ResultCell},
@@ -27,7 +26,7 @@ use crate::{
         wait_recording::record_wait,
         waits::{Turn, Wait, WaitFor, Waits},
     },
-    scheduler::tick::Listed,
+    scheduler::{deadline::Expiry, tick::Listed},
     system::any_result::{AnyResult, AwaitedResult},
 };
 

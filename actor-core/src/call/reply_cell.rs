@@ -9,8 +9,8 @@ use actor_wire::{store_waker, wake};
 
 use crate::{
     CallError, SystemError,
-    cell::sync::{Mutex, lock},
     scheduler::{next_task::wake_after_methods, tick::Listed},
+    sync::{Mutex, lock},
 };
 
 /// The receiver of a job's result.

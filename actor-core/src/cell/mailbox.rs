@@ -17,6 +17,18 @@ use std::{
     time::Duration,
 };
 
+use actor_wire::store_waker;
+
+use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, find};
+use crate::{
+    call::enqueue::Stop,
+    scheduler::{
+        estimate::{Estimates, RunMode},
+        next_task::{wake_actor, wake_after_methods},
+    },
+    sync::{AtomicBool, AtomicSlot, Mutex, MutexGuard, Ordering, lock},
+};
+
 mod aside;
 mod backlog;
 mod batch;
@@ -24,22 +36,12 @@ mod look;
 mod removal;
 mod shared;
 
-use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, find};
 pub(crate) use self::{
     backlog::{LongRun, MailboxItem, PackedMessages, Pushed},
     batch::Batch,
     look::blocked_time,
     shared::NextShared,
 };
-use super::sync::{AtomicBool, AtomicSlot, Mutex, MutexGuard, Ordering, lock};
-use crate::{
-    call::enqueue::Stop,
-    scheduler::{
-        estimate::{Estimates, RunMode},
-        next_task::{wake_actor, wake_after_methods},
-    },
-};
-use actor_wire::store_waker;
 
 /// How often a caller tries to take a state that another caller has. The pauses between the attempts double up to a
 /// limit. The first one takes about 0.5 us, and all of them together about 40 us.

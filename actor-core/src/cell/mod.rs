@@ -46,7 +46,6 @@ pub(crate) mod running_job;
 mod scheduling;
 pub(crate) mod spare;
 mod state;
-pub(crate) mod sync;
 mod task;
 mod typed_actor;
 mod work;

@@ -6,7 +6,7 @@
 //! Two kinds of references usually last only a moment: one that a method takes to its own actor, and one with which an
 //! input or a tool *visits* the actor. So the [`Fate`] of a child is decided when that poll or that visit is over.
 
-use super::sync::{
+use crate::sync::{
     AtomicU64,
     Ordering::{AcqRel, Acquire, Relaxed},
 };

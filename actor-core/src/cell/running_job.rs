@@ -21,7 +21,6 @@ use super::{
 use crate::{
     ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError,
     call::{
-        deadline::Expiry,
         enqueue::panicked,
         parts::{CallParts, Purpose},
         spans::{JobSpans, callee_span, span_of_caller},
@@ -30,7 +29,7 @@ use crate::{
         frame::{MethodFrame, MethodKind, OpensScope, PanicText},
         header::Header,
     },
-    scheduler::{estimate::RunMode, next_task::note_long_wait},
+    scheduler::{deadline::Expiry, estimate::RunMode, next_task::note_long_wait},
     statistics::Calling,
 };
 

@@ -16,10 +16,11 @@ use crate::{
     ActorIdentity, ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, CancelToken, Constructor, Context,
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
-    call::{abandoned::MethodEnding, deadline::Expiry, parts::CallParts, peer_answer::PanicPolicy, spans::callee_span},
+    call::{abandoned::MethodEnding, parts::CallParts, peer_answer::PanicPolicy, spans::callee_span},
     cell::running_job::{Interruption, RunningJob},
     context::{header::Header, scope::Named},
     scheduler::{
+        deadline::Expiry,
         estimate::{Estimates, RunMode},
         inline::may_run_inline,
         next_task::free_thread,

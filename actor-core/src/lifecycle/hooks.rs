@@ -18,11 +18,11 @@ use super::{context::panicked_in, tasks::contained};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason,
     Settings, Terminated,
-    call::{deadline::Expiry, enqueue::Stop},
+    call::enqueue::Stop,
     catch_panic,
     cell::{ActorCell, ActorType, CellState, Job, access::TypedActor, named::WeakNamed},
     context::frame::{MethodFrame, within},
-    scheduler::next_task::begin_long_method,
+    scheduler::{deadline::Expiry, next_task::begin_long_method},
     system::abilities,
 };
 

@@ -8,7 +8,7 @@ use std::{
 
 use actor_wire::wake;
 
-use crate::cell::sync::{AtomicBool, Mutex, Ordering, lock};
+use crate::sync::{AtomicBool, Mutex, Ordering, lock};
 
 /// The keys of the futures that one task has to poll.
 #[derive(Debug, Default)]

@@ -25,7 +25,6 @@ pub(crate) mod method;
 pub(crate) mod packed;
 pub(crate) mod presence;
 pub(crate) mod protocol;
-pub(crate) mod settings;
 pub(crate) mod thread_safety;
 
 use std::{any::Any, sync::Arc, task::Waker};

@@ -5,8 +5,8 @@ use super::{
     backlog::{MailboxState, NO_TICKET, find},
 };
 use crate::{
-    cell::sync::MutexGuard,
     scheduler::next_task::{wake_actor, wake_after_methods},
+    sync::MutexGuard,
 };
 
 impl<S, J: MailboxItem> Mailbox<S, J> {
