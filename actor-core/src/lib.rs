@@ -28,7 +28,6 @@ pub use self::{
     call::{
         Call,
         cast::Cast,
-        delegated::Delegated,
         forward::{AnyRef, Forward, MethodList},
         group::{Group, broadcast},
         has_budget,
@@ -80,6 +79,7 @@ pub use self::{
         Hold, IdOf, Local, Proxy, RequirementOf, Target, WeakAnyLocal, WeakLocal,
         cloned_server::ClonedServer,
         constructor::{Constructed, Constructor},
+        delegated::Delegated,
         encoding::encode_result,
         method::{CallResult, DeclaredOf, Method, Returned, ThrownOf, ValueOf},
         presence::Presence,
@@ -101,7 +101,6 @@ pub use self::{
         wait_recording::{await_end, await_request},
         waits::Waits,
     },
-    durable::kind::{former_kind_of, kind_of},
     lifecycle::{
         draining::await_ready_work,
         options::options_of_child,
@@ -123,6 +122,7 @@ pub use self::{
         dead_letter_log::DeadLetterLog,
         instance::find_instance_method,
         internals::Internals,
+        kind::{former_kind_of, kind_of},
     },
     tidy_list::push_and_tidy,
 };
@@ -162,7 +162,7 @@ pub mod __intercept {
 /// Items with which a node adds to the spans of calls. Do not use them directly.
 #[doc(hidden)]
 pub mod __spans {
-    pub use crate::call::spans::{interceptors_span, mark_current, note_refusal, note_unsent, span_of_method};
+    pub use crate::system::spans::{interceptors_span, mark_current, note_refusal, note_unsent, span_of_method};
 }
 
 /// Items with which a stream travels on other systems than a node. Do not use them directly.

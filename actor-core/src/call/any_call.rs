@@ -10,7 +10,6 @@ use super::{
     enqueue::EnqueueMode,
     parts::CallParts,
     result_to::Receiver,
-    stream_arguments::Parameters,
 };
 use crate::{
     ActorSystem, Arguments, CallResult, Callable, FailureOf, Header, InvocationDecoder, Method, MethodInfo,
@@ -22,6 +21,7 @@ use crate::{
         instance::{Instance, info_of},
         local_method::not_encoded,
         method::types_of,
+        stream_arguments::Parameters,
     },
 };
 

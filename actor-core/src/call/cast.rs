@@ -17,7 +17,6 @@ use super::{
     overdue::limit_message,
     parts::CallParts,
     result_to::Receiver,
-    spans::in_span,
 };
 use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
@@ -26,7 +25,9 @@ use crate::{
     cell::{ActorCell, Job, Refused, Ticket},
     context::frame::{in_method, note_effect},
     scheduler::deadline::Expiry,
-    system::{RemoteNotes, instance::info_of, internals, local_method::not_encoded, method::types_of, report},
+    system::{
+        RemoteNotes, instance::info_of, internals, local_method::not_encoded, method::types_of, report, spans::in_span,
+    },
 };
 
 /// A one-way message: a future that completes when the message is accepted.

@@ -7,7 +7,6 @@ use actor_wire::now_or_never;
 use super::{
     parts::CallParts,
     result_to::{MethodSource, Receiver, note_result},
-    spans::note_thrown,
 };
 use crate::{
     ActorSystem, Callable, Method,
@@ -16,6 +15,7 @@ use crate::{
     system::{
         BeginMethod,
         any_result::{AnyResult, BegunMethod, ResultSlot},
+        spans::note_thrown,
     },
 };
 

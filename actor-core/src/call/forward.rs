@@ -11,7 +11,7 @@ use std::{
 use actor_wire::{catch_panic, decode_arguments};
 use bytes::Bytes;
 
-use super::{CallOptions, peer_answer::PanicPolicy, spans, target::ReferenceOptions};
+use super::{CallOptions, peer_answer::PanicPolicy};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, Credential, DecodeContext, DecoderOf, ErrorType,
     HandlerOf, Header, IdOf, IncomingCall, Method, MethodInfo, MethodTypes, OwnError, Permit, Reply, ResultHandler,
@@ -23,6 +23,8 @@ use crate::{
         encoding::answer_on,
         instance::{Instance, info_of},
         method::types_of,
+        spans,
+        target::ReferenceOptions,
     },
 };
 

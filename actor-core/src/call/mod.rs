@@ -4,13 +4,11 @@ pub(crate) mod abandoned;
 pub(crate) mod any_call;
 mod caller_types;
 pub(crate) mod cast;
-pub(crate) mod delegated;
 pub(crate) mod direct;
 pub(crate) mod enqueue;
 pub(crate) mod erased_ref;
 pub(crate) mod forward;
 pub(crate) mod group;
-pub(crate) mod local_only;
 pub(crate) mod nested;
 pub(crate) mod once;
 mod options;
@@ -27,10 +25,7 @@ pub(crate) mod reference;
 pub(crate) mod remote_call;
 pub(crate) mod reply_cell;
 pub(crate) mod result_to;
-pub(crate) mod spans;
 pub(crate) mod start_joins;
-pub(crate) mod stream_arguments;
-pub(crate) mod target;
 mod unawaited;
 pub(crate) mod when_local;
 
@@ -48,10 +43,8 @@ use crate::{
     RequirementOf, SystemError, Target,
     call::{
         any_call::TypedCall,
-        delegated::ReplySource,
         direct::{InPlace, run_method},
         enqueue::Tried,
-        local_only::not_here,
         peer_answer::PanicPolicy,
         progress::{Progress, Step, count_thrown, counted},
     },
@@ -60,8 +53,10 @@ use crate::{
     scheduler::yielding::may_exceed_budget,
     system::{
         any_result::{Awaited, ResultSlot, untyped},
+        delegated::ReplySource,
         encoding::{record_arguments, record_with},
         instance::info_of,
+        local_only::not_here,
         method::Unopened,
     },
 };

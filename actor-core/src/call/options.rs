@@ -5,14 +5,7 @@ use std::{borrow::Cow, fmt, sync::Arc, time::Duration};
 use actor_wire::{FOR_EVER, Instant, RareFields, lock, now};
 use tracing::Span;
 
-use super::{
-    abandoned::MethodEnding,
-    nested,
-    parts::Unsent,
-    spans::{caller_span, message_has_span},
-    stream_arguments::Parameters,
-    target::Callee,
-};
+use super::{abandoned::MethodEnding, nested, parts::Unsent};
 use crate::{
     ActorSystem, Call, CallScope, Callable, Context, Method, MethodInfo, Outcome, Settings, SystemError, TraceParent,
     cell::ActorCell,
@@ -22,6 +15,11 @@ use crate::{
         header::Header,
         metadata::Metadata,
         trace::{TRACE_STATE, checked_trace_state, trace_state_in},
+    },
+    system::{
+        spans::{caller_span, message_has_span},
+        stream_arguments::Parameters,
+        target::Callee,
     },
 };
 

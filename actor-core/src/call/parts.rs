@@ -8,11 +8,13 @@ use std::{
 
 use actor_wire::Instant;
 
-use super::{
-    reply_cell::ReplyReceiver,
-    spans::{span_of_caller, span_of_sender},
+use super::reply_cell::ReplyReceiver;
+use crate::{
+    CancelToken, OnceReply,
+    context::header::Header,
+    scheduler::tick::Listed,
+    system::spans::{span_of_caller, span_of_sender},
 };
-use crate::{CancelToken, OnceReply, context::header::Header, scheduler::tick::Listed};
 
 /// The parts of a call that waits in a mailbox.
 #[derive(Default)]

@@ -19,8 +19,6 @@ use super::{
     polling::PollingCall,
     queued::{PendingReply, QueuedCall},
     result_to::Receiver,
-    spans::{mark_current, mark_failed, note_refusal, span_of_caller},
-    target::Callee,
 };
 use crate::{
     ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, OwnError, SystemError, SystemFailure,
@@ -35,6 +33,8 @@ use crate::{
     system::{
         any_result::{AnyResult, Awaited, AwaitedResult},
         encoding::record_with_streams,
+        spans::{mark_current, mark_failed, note_refusal, span_of_caller},
+        target::Callee,
     },
     wake_later,
 };

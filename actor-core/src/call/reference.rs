@@ -18,10 +18,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, se
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold,
     IdOf, Local, NodeId, Protocol, ProtocolContext, Proxy, StopTime, SystemError, Target, Terminated, Trial, WeakLocal,
-    call::target::ReferenceOptions,
     cell::Counted,
     lifecycle::end_listeners::Ended,
-    system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf},
+    system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf, target::ReferenceOptions},
 };
 
 const UNREACHABLE: &str = "a reference to a standalone actor cannot be sent or stored, because no node serves that actor; \

@@ -7,12 +7,15 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use super::{parts::CallParts, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
+use super::{parts::CallParts, peer_answer::PeerAnswer, reply_cell::ReplyCell};
 use crate::{
     ActorSystem, ErrorType, Header, Never, OwnError, Permit, SystemError,
     cell::{access::Access, spare},
     context::frame::{report_failure, running_method},
-    system::any_result::{AnyResult, BegunMethod},
+    system::{
+        any_result::{AnyResult, BegunMethod},
+        spans::note_thrown,
+    },
 };
 
 /// The receiver of a method's result.

@@ -32,10 +32,13 @@ use super::{
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError,
-    call::{queued::PendingReply, result_to::note_result, spans::is_in_other_span},
+    call::{queued::PendingReply, result_to::note_result},
     context::frame::notice_yield,
     scheduler::tick::{Listed, TICK},
-    system::any_result::{AnyResult, BegunMethod},
+    system::{
+        any_result::{AnyResult, BegunMethod},
+        spans::is_in_other_span,
+    },
 };
 
 /// Holds an actor's method between two polls of its caller.

@@ -17,18 +17,16 @@ use crate::{
     Outcome, Reply, SystemError,
     call::{
         abandoned::{MethodEnding, RemoteCaller},
-        delegated::ReplySource,
         enqueue::panicked,
         parts::CallParts,
         reply_cell::ReplyReceiver,
         result_to::Receiver,
-        spans::JobSpans,
     },
     context::{
         frame::{MethodFrame, within},
         header::Header,
     },
-    system::any_result::ResultSlot,
+    system::{any_result::ResultSlot, delegated::ReplySource, spans::JobSpans},
 };
 
 /// The work of a method that delegates its reply.

@@ -23,7 +23,6 @@ use crate::{
     call::{
         enqueue::panicked,
         parts::{CallParts, Purpose},
-        spans::{JobSpans, callee_span, span_of_caller},
     },
     context::{
         frame::{MethodFrame, MethodKind, OpensScope, PanicText},
@@ -31,6 +30,7 @@ use crate::{
     },
     scheduler::{deadline::Expiry, estimate::RunMode, next_task::note_long_wait},
     statistics::Calling,
+    system::spans::{JobSpans, callee_span, span_of_caller},
 };
 
 /// A shorter wait before a method begins is left out of its time, so that short calls need no record.

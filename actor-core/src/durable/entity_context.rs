@@ -23,9 +23,7 @@ use crate::{
     EntityNames, ExitReason, IdOf, Method, MethodInfo, MethodTypes, Presence, ReminderTime, SystemError, Target,
     WeakLocal,
     call::CallStage,
-    call::local_only::check_encodable,
-    system::instance::info_of,
-    system::{TargetPlace, method::types_of},
+    system::{TargetPlace, instance::info_of, local_only::check_encodable, method::types_of},
 };
 
 /// An actor system that has entities.

@@ -22,7 +22,6 @@ use crate::{
         self, CallOptions, CallStage,
         any_call::{AnyCall, MethodFacts, SentArguments, TypedCall},
         enqueue::EnqueueMode,
-        local_only::check_encodable,
         once::{self, OnceTicket},
         overdue::limit_call,
         parts::CallParts,
@@ -30,7 +29,6 @@ use crate::{
         recorder::Recorder,
         reply_cell::ReplyCell,
         result_to::Receiver,
-        target::Callee,
     },
     cell::ActorCell,
     context::{
@@ -42,6 +40,8 @@ use crate::{
         any_result::{AnyResult, ResultSlot},
         encoding::record_with,
         instance::info_of,
+        local_only::check_encodable,
+        target::Callee,
     },
 };
 

@@ -6,7 +6,6 @@ pub(crate) mod entity_context;
 pub(crate) mod exactly_once;
 #[cfg(feature = "keys")]
 pub(crate) mod fingerprint;
-pub(crate) mod kind;
 pub(crate) mod moved;
 pub(crate) mod pending_change;
 pub(crate) mod post;

@@ -7,7 +7,7 @@ use crate::{
     ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DecodeContext,
     DistributedActor, FailureOf, Header, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target,
     ThrownOf, ValueOf,
-    call::{CallStage, any_call::TypedCall, begun_already, local_only::check_encodable, record},
+    call::{CallStage, any_call::TypedCall, begun_already, record},
     context::{
         frame::{MethodFrame, within},
         trace::TRACE_STATE,
@@ -15,6 +15,7 @@ use crate::{
     system::{
         TargetPlace,
         instance::info_of,
+        local_only::check_encodable,
         method::{Resumed, Unopened},
     },
 };

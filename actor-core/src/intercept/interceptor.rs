@@ -5,7 +5,7 @@ use std::{any::Any, fmt, sync::Arc};
 use actor_wire::LocalOption;
 
 use super::{ended::Ended, intercepted::Intercepted, rejection::Rejection};
-use crate::{ActorRef, ActorSystem, BoxFuture, Callable, Header, call::target::ReferenceOptions};
+use crate::{ActorRef, ActorSystem, BoxFuture, Callable, Header, system::target::ReferenceOptions};
 
 /// Code that runs around each call, such as a log, a login or a rate limit.
 ///

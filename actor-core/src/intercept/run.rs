@@ -15,7 +15,7 @@ use super::{
     interceptor::Around,
     state::{Shared, Stage, State},
 };
-use crate::{SystemError, call::spans::span_of_caller, catch_panic};
+use crate::{SystemError, catch_panic, system::spans::span_of_caller};
 
 /// Runs the interceptors from one position on, and then the call. `S` owns or borrows the call's state.
 pub(super) struct Run<S: Borrow<Arc<Shared>>> {

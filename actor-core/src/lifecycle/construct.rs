@@ -16,7 +16,7 @@ use crate::{
     ActorIdentity, ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, CancelToken, Constructor, Context,
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
-    call::{abandoned::MethodEnding, parts::CallParts, peer_answer::PanicPolicy, spans::callee_span},
+    call::{abandoned::MethodEnding, parts::CallParts, peer_answer::PanicPolicy},
     cell::running_job::{Interruption, RunningJob},
     context::{header::Header, scope::Named},
     scheduler::{
@@ -25,7 +25,7 @@ use crate::{
         inline::may_run_inline,
         next_task::free_thread,
     },
-    system::constructor::constructor_types,
+    system::{constructor::constructor_types, spans::callee_span},
 };
 
 /// A constructor that an actor system finds by name and runs for a remote caller.

@@ -16,9 +16,9 @@ use crate::{
     ActorRef, ActorSystem, Arguments, BoxFuture, CallError, Callable, CodecError, Constructor, DecodeContext,
     DecoderOf, DistributedActor, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never, RemoteCall, Reply,
     RequirementOf, Started, SystemError,
-    call::{CallOptions, stream_arguments::Parameters},
+    call::CallOptions,
     context::header::Header,
-    system::constructor::constructor_types,
+    system::{constructor::constructor_types, stream_arguments::Parameters},
 };
 
 /// A constructor call that can start an actor on any node.

@@ -7,13 +7,12 @@ use bytes::Bytes;
 use super::any_result::AnyResult;
 use crate::{
     ActorSystem, Arguments, Callable, Codec, CodecError, EncodeBuffer, FailureOf, InvocationEncoder, Method,
-    MethodInfo, Reply, SystemError, SystemFailure,
-    call::local_only::check_encodable,
-    catch_panic,
+    MethodInfo, Reply, SystemError, SystemFailure, catch_panic,
     streams::{
         self,
         sending::{SentStreams, sending},
     },
+    system::local_only::check_encodable,
 };
 
 /// Encodes the result of `method`, or its own error, under the requirement `Q`. For a

@@ -15,7 +15,7 @@ use super::assertions::Carried;
 use crate::{
     As, CallError, Codec, CodecError, Coded, Constructed, DecodeContext, Delegated, DistributedActor, IdOf,
     InvocationEncoder, Never, Outcome, Reply, ResultHandler, Schema, SystemFailure, TextError,
-    call::delegated::ReplySource,
+    system::delegated::ReplySource,
 };
 
 /// The error travels as it is, or there is none.

@@ -9,9 +9,9 @@ use std::{
 
 use crate::{
     ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
-    call::target::ReferenceOptions,
     cell::{ActorCell, Counted, ViewOf},
     scheduler::{actor_runtime::ActorRuntime, cohort::Cohort},
+    system::target::ReferenceOptions,
 };
 
 /// The context of a running method: its actor, its system and its caller.

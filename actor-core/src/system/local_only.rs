@@ -7,7 +7,7 @@ use crate::{ActorSystem, MethodInfo, SystemError};
 ///
 /// An entity refuses such calls even while it runs here. A program that works on one node then works on many.
 #[cold]
-pub(super) fn not_here<S: ActorSystem>(callee: Callee<'_, S>, method: &MethodInfo) -> S::Error {
+pub(crate) fn not_here<S: ActorSystem>(callee: Callee<'_, S>, method: &MethodInfo) -> S::Error {
     let id = callee.id;
     let why = if callee.system.stores_results(id) {
         format!("{id} is an entity, which may run on any node")
