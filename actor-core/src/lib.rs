@@ -31,11 +31,13 @@ pub use self::{
         forward::{AnyRef, Forward, MethodList},
         group::{Group, broadcast},
         has_budget,
-        once::{OnceKey, OnceNumbers, OnceReply, PostMark, PostNumber, Repeat},
         reference::{ActorRef, Termination, WeakRef},
         remote_call::{CallHeader, IncomingCall, RemoteCall},
     },
-    cell::any_local::execute_distributed_target,
+    cell::{
+        any_local::execute_distributed_target,
+        once::{OnceKey, OnceNumbers, OnceReply, PostMark, PostNumber, Repeat},
+    },
     context::{cancel::CancelToken, peer::Peer, scope::CallScope, trace::TracePropagator},
     durable::{
         entity_context::{EntitySystem, Posting},
@@ -92,6 +94,7 @@ pub use self::{
     cell::{
         mailbox::KEPT_LENGTH_MAX,
         overload::{OverloadedActor, overloaded_actors},
+        stopping::StopTime,
     },
     context::{
         frame::in_method,
@@ -105,7 +108,6 @@ pub use self::{
         draining::await_ready_work,
         options::options_of_child,
         shutdown::{Shutdown, ShutdownSteps, await_stopped},
-        stopping::StopTime,
         worker_pool::WorkerFactory,
     },
     scheduler::{

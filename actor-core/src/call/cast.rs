@@ -12,17 +12,17 @@ use std::{
 use actor_wire::{FOR_EVER, Instant, now_or_never, system_error};
 use tracing::Span;
 
-use super::{
-    enqueue::{EnqueueMode, WhenFull},
-    overdue::limit_message,
-    parts::CallParts,
-    result_to::Receiver,
-};
+use super::overdue::limit_message;
 use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
     SystemError, Target,
     call::{CallOptions, CallStage, begun_already, has_budget, record, refused},
-    cell::{ActorCell, Job, Refused, Ticket},
+    cell::{
+        ActorCell, Job, Refused, Ticket,
+        enqueue::{EnqueueMode, WhenFull},
+        parts::CallParts,
+        result_to::Receiver,
+    },
     context::frame::{in_method, note_effect},
     scheduler::deadline::Expiry,
     system::{

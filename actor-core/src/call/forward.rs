@@ -11,11 +11,12 @@ use std::{
 use actor_wire::{catch_panic, decode_arguments};
 use bytes::Bytes;
 
-use super::{CallOptions, peer_answer::PanicPolicy};
+use super::CallOptions;
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, Credential, DecodeContext, DecoderOf, ErrorType,
     HandlerOf, Header, IdOf, IncomingCall, Method, MethodInfo, MethodTypes, OwnError, Permit, Reply, ResultHandler,
     SystemError,
+    cell::peer_answer::PanicPolicy,
     context::frame::{MethodFrame, within},
     streams,
     system::{

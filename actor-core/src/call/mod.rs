@@ -1,30 +1,20 @@
 //! Calls: futures that send nothing until they are awaited.
 
-pub(crate) mod abandoned;
-pub(crate) mod any_call;
 mod caller_types;
 pub(crate) mod cast;
-pub(crate) mod direct;
-pub(crate) mod enqueue;
 pub(crate) mod erased_ref;
 pub(crate) mod forward;
 pub(crate) mod group;
 pub(crate) mod nested;
-pub(crate) mod once;
 mod options;
 pub(crate) mod overdue;
-pub(crate) mod parts;
-pub(crate) mod peer_answer;
 mod polling;
 pub(crate) mod progress;
 #[cfg(feature = "protobuf")]
 pub(crate) mod proto_ref;
 pub(crate) mod queued;
-pub(crate) mod recorder;
 pub(crate) mod reference;
 pub(crate) mod remote_call;
-pub(crate) mod reply_cell;
-pub(crate) mod result_to;
 pub(crate) mod start_joins;
 mod unawaited;
 pub(crate) mod when_local;
@@ -41,14 +31,14 @@ use actor_wire::runtime::coop;
 use crate::{
     ActorSystem, BoxFuture, CallError, CallResult, Callable, Delegated, FailureOf, Method, MethodInfo, OwnError, Reply,
     RequirementOf, SystemError, Target,
-    call::{
+    call::progress::{Progress, Step, count_thrown, counted},
+    cell::{
+        AnyActor,
         any_call::TypedCall,
         direct::{InPlace, run_method},
         enqueue::Tried,
         peer_answer::PanicPolicy,
-        progress::{Progress, Step, count_thrown, counted},
     },
-    cell::AnyActor,
     context::frame::{has_own_budget, may_go_on},
     scheduler::yielding::may_exceed_budget,
     system::{

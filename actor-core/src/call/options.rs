@@ -5,10 +5,10 @@ use std::{borrow::Cow, fmt, sync::Arc, time::Duration};
 use actor_wire::{FOR_EVER, Instant, RareFields, lock, now};
 use tracing::Span;
 
-use super::{abandoned::MethodEnding, nested, parts::Unsent};
+use super::nested;
 use crate::{
     ActorSystem, Call, CallScope, Callable, Context, Method, MethodInfo, Outcome, Settings, SystemError, TraceParent,
-    cell::ActorCell,
+    cell::{ActorCell, abandoned::MethodEnding, parts::Unsent},
     context::{
         follow_up::mark_follow_up,
         frame::{current_metadata, current_trace, has_trace_or_metadata},

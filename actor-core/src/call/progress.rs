@@ -10,19 +10,21 @@ use tracing::Span;
 
 use super::{
     CallOptions, CallStage,
-    any_call::{AnyCall, MethodFacts, SentArguments},
-    direct::{Begun, InPlace, Recipient},
-    enqueue::{EnqueueMode, Tried},
     nested::note_unexecuted,
     overdue::limit_call,
-    parts::CallParts,
     polling::PollingCall,
     queued::{PendingReply, QueuedCall},
-    result_to::Receiver,
 };
 use crate::{
     ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, OwnError, SystemError, SystemFailure,
-    cell::ActorCell,
+    cell::{
+        ActorCell,
+        any_call::{AnyCall, MethodFacts, SentArguments},
+        direct::{Begun, InPlace, Recipient},
+        enqueue::{EnqueueMode, Tried},
+        parts::CallParts,
+        result_to::Receiver,
+    },
     context::{
         follow_up::{mark_follow_up, note_reply},
         frame::{has_frame, note_effect, with_open_scope},

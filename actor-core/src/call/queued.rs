@@ -12,15 +12,15 @@ use std::{
 
 use actor_wire::runtime::PanicWatch;
 
-use super::{
-    abandoned::MethodEnding,
-    parts::CallParts,
-    reply_cell::{CountLate, ReplyCell, ReplyReceiver, Waited},
-    result_to::{Receiver, ResultCell},
-};
 use crate::{
     ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
-    cell::{ActorCell, Ticket},
+    cell::{
+        ActorCell, Ticket,
+        abandoned::MethodEnding,
+        parts::CallParts,
+        reply_cell::{CountLate, ReplyCell, ReplyReceiver, Waited},
+        result_to::{Receiver, ResultCell},
+    },
     context::{
         header::Header,
         wait_recording::record_wait,

@@ -18,8 +18,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, se
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold,
     IdOf, Local, NodeId, Protocol, ProtocolContext, Proxy, StopTime, SystemError, Target, Terminated, Trial, WeakLocal,
-    cell::Counted,
-    lifecycle::end_listeners::Ended,
+    cell::{Counted, end_listeners::Ended},
     system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf, target::ReferenceOptions},
 };
 

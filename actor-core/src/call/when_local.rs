@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use actor_wire::OnDrop;
 
-use super::{
-    enqueue::{EnqueueMode, WhenFull},
-    reply_cell::{ReplyCell, Waited},
+use crate::{
+    ActorRef, CallScope, Callable, Local, SystemError,
+    cell::{
+        enqueue::{EnqueueMode, WhenFull},
+        reply_cell::{ReplyCell, Waited},
+    },
 };
-use crate::{ActorRef, CallScope, Callable, Local, SystemError};
 
 impl<A: ?Sized + Callable> ActorRef<A> {
     /// Runs a closure on the state of a local actor.

@@ -22,14 +22,18 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, DeadLetter, ExitReason, MethodInfo, SystemError, Terminated, WeakAnyLocal,
-    call::{abandoned::MethodEnding, enqueue::Stop, parts::Purpose},
+    cell::{
+        abandoned::MethodEnding,
+        end_listeners::{EndListeners, LinkTable},
+        enqueue::Stop,
+        parts::Purpose,
+    },
     context::{
         frame::PanicText,
         wait_recording::record_wait,
         waits::{WaitFor, Waits},
     },
     lifecycle::{
-        end_listeners::{EndListeners, LinkTable},
         hooks::{self, StopHookRun},
         link::ActorEnd,
         options::CellOptions,

@@ -21,13 +21,12 @@ use super::{
     task::ActorTask,
 };
 use crate::{
-    ActorSystem, AnyLocal, CallScope, Dispatcher, MethodInfo, SystemError,
-    call::{
+    ActorSystem, AnyLocal, CallScope, Dispatcher, MethodInfo, SystemError, catch_panic,
+    cell::{
         any_call::AnyCall,
         direct::{Attempt, Begun, Recipient},
         enqueue::{EnqueueMode, Tried, WhenFull},
     },
-    catch_panic,
     context::{
         frame::{MethodKind, note_effect},
         header::Header,

@@ -12,10 +12,12 @@ use actor_wire::{OnDrop, forms};
 use crate::{
     ActorState, ActorSystem, AnyLocal, Callable, CancelToken, Incoming, IncomingCall, Local, MethodInfo, MethodTypes,
     ResultHandler, SystemError, Terminated, WeakAnyLocal,
-    call::enqueue::{EnqueueMode, Stop, WhenFull},
-    cell::{ActorCell, Counted, Job},
+    cell::{
+        ActorCell, Counted, Job,
+        end_listeners::Ended,
+        enqueue::{EnqueueMode, Stop, WhenFull},
+    },
     context::cancel::QueuesCalls,
-    lifecycle::end_listeners::Ended,
 };
 
 impl<S: ActorSystem> AnyLocal<S> {

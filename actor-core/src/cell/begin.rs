@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError,
-    call::result_to::{MethodSource, Receiver},
+    cell::result_to::{MethodSource, Receiver},
     context::frame::{MethodKind, PanicText, catch_without_frame},
     scheduler::budget::{return_without_budget, without_budget},
     system::any_result::BegunMethod,

@@ -32,7 +32,8 @@ use super::{
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError,
-    call::{queued::PendingReply, result_to::note_result},
+    call::queued::PendingReply,
+    cell::result_to::note_result,
     context::frame::notice_yield,
     scheduler::tick::{Listed, TICK},
     system::{

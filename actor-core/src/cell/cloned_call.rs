@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, Header, SystemError,
-    call::{
+    cell::{
         any_call::{AnyCall, MethodFacts},
         direct::{Attempt, Begun, Recipient},
         enqueue::panicked,

@@ -15,7 +15,7 @@ use actor_wire::{Instant, lock, now, store_waker};
 
 use super::mailbox::{LongRun, blocked_time};
 use crate::{
-    call::parts::Purpose,
+    cell::parts::Purpose,
     context::scope::Named,
     scheduler::{
         coarse_clock,

@@ -15,7 +15,7 @@ use super::{Work, WorkPart, nothing};
 use crate::{
     Arguments, BoxFuture, CallScope, Callable, CancelToken, DeclaredOf, Delegated, Method, MethodInfo, OnceReply,
     Outcome, Reply, SystemError,
-    call::{
+    cell::{
         abandoned::{MethodEnding, RemoteCaller},
         enqueue::panicked,
         parts::CallParts,

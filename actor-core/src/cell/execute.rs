@@ -13,7 +13,7 @@ use super::{
 use crate::{
     ActorSystem, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, Incoming, Method,
     MethodInfo, MethodTypes, OnceReply, Permit, ResultHandler, SystemError,
-    call::{
+    cell::{
         any_call::{AnyCall, MethodFacts, TypedCall},
         direct::{Recipient, may_begin_now},
         enqueue::{EnqueueMode, Tried},

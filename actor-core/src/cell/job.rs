@@ -19,7 +19,7 @@ use super::{
 use crate::{
     ActorSystem, Arguments, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Local, Method,
     MethodInfo, Outcome, Protocol, ProtocolContext, SystemError,
-    call::{
+    cell::{
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::{MethodSource, Receiver},

@@ -21,7 +21,7 @@ use actor_wire::store_waker;
 
 use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, find};
 use crate::{
-    call::enqueue::Stop,
+    cell::enqueue::Stop,
     scheduler::{
         estimate::{Estimates, RunMode},
         next_task::{wake_actor, wake_after_methods},

@@ -8,10 +8,12 @@
 //! Only `typed_actor.rs` and parts of `access.rs`, `work.rs`, `job.rs`, `execute.rs` and `implementation.rs` know the
 //! actor's type.
 
+pub(crate) mod abandoned;
 pub(crate) mod access;
 pub(crate) mod activity;
 mod actor_cell;
 mod admission;
+pub(crate) mod any_call;
 pub(crate) mod any_local;
 mod begin;
 pub(crate) mod caller_polled;
@@ -20,32 +22,43 @@ pub(crate) mod cloned_call;
 pub(crate) mod clones;
 mod counted;
 pub(crate) mod delegating;
+pub(crate) mod direct;
 mod end_errors;
+pub(crate) mod end_listeners;
+pub(crate) mod enqueue;
 pub(crate) mod execute;
 mod final_state;
 pub(crate) mod implementation;
 pub(crate) mod input_calls;
 pub(crate) mod interleaving;
 mod job;
+pub(crate) mod links;
 pub(crate) mod local_actor;
 #[cfg(all(test, loom))]
 mod loom_tests;
 pub(crate) mod mailbox;
 pub(crate) mod named;
+pub(crate) mod once;
 pub(crate) mod overload;
 mod overtime;
 mod panics;
+pub(crate) mod parts;
+pub(crate) mod peer_answer;
 mod pending_job;
 pub(crate) mod plain_ends;
 pub(crate) mod ready;
+pub(crate) mod recorder;
 pub(crate) mod references;
 mod released;
 mod remains;
+pub(crate) mod reply_cell;
 pub(crate) mod resigned;
+pub(crate) mod result_to;
 pub(crate) mod running_job;
 mod scheduling;
 pub(crate) mod spare;
 mod state;
+pub(crate) mod stopping;
 mod task;
 mod typed_actor;
 mod work;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use super::{ActorCell, CellCore, Counted};
 use crate::{
     ActorSystem, BoxFuture, MethodInfo, SystemError,
-    call::abandoned::{MethodEnding, RemoteCaller, limit_reply},
+    cell::abandoned::{MethodEnding, RemoteCaller, limit_reply},
     context::{
         frame::{MethodFrame, MethodKind, OpensScope},
         scope::Named,

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use super::ActorCell;
 use crate::{
     ActorSystem, CancelToken, Header, Outcome,
-    call::{parts::CallParts, reply_cell::ReplyReceiver},
+    cell::{parts::CallParts, reply_cell::ReplyReceiver},
     context::cancel::CancelOnDrop,
     scheduler::tick::Listed,
 };

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     ActorSystem, CancelToken, Measured, Outcome,
-    call::{
+    cell::{
         abandoned::{CallerWatch, IfHanging, MethodEnding},
         result_to::Delivering,
     },

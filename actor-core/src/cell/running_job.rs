@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError,
-    call::{
+    cell::{
         enqueue::panicked,
         parts::{CallParts, Purpose},
     },

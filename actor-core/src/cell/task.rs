@@ -17,7 +17,7 @@ use actor_wire::{drop_safely, now};
 use super::{ActorCell, CellState, Envelope, PendingMethod, activity::Runner, scheduling::TaskThread};
 use crate::{
     ActorSystem, Terminated,
-    call::parts::Purpose,
+    cell::parts::Purpose,
     context::frame::{as_method, notice_yield},
     scheduler::{
         abandon::abandon,

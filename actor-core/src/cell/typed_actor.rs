@@ -21,7 +21,7 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, CallScope, Callable, Context, DistributedActor, ExitReason, IdOf, Local, Method,
     MethodInfo, OwnError, Terminated,
-    call::{
+    cell::{
         enqueue::WhenFull,
         result_to::{Receiver, drop_result},
     },

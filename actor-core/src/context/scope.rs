@@ -20,10 +20,8 @@ use super::{
 };
 use crate::{
     BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent,
-    call::{
-        abandoned::{MethodEnding, RemoteCaller},
-        nested::NestedCalls,
-    },
+    call::nested::NestedCalls,
+    cell::abandoned::{MethodEnding, RemoteCaller},
 };
 
 /// The method's name for a stop hook in a chain of calls. A chain has no other field for that on the wire.

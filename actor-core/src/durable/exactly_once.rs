@@ -20,17 +20,19 @@ use crate::{
     Reply, RequirementOf, SpawnSystem, SystemError, SystemFailure, Target, calendar_time,
     call::{
         self, CallOptions, CallStage,
+        overdue::limit_call,
+        progress::{count_thrown, counted},
+    },
+    cell::{
+        ActorCell,
         any_call::{AnyCall, MethodFacts, SentArguments, TypedCall},
         enqueue::EnqueueMode,
         once::{self, OnceTicket},
-        overdue::limit_call,
         parts::CallParts,
-        progress::{count_thrown, counted},
         recorder::Recorder,
         reply_cell::ReplyCell,
         result_to::Receiver,
     },
-    cell::ActorCell,
     context::{
         follow_up::{mark_follow_up, note_reply},
         frame::{note_effect, with_open_scope},

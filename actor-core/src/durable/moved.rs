@@ -6,8 +6,7 @@ use actor_wire::{FOR_EVER, drop_safely, lock, now_or_never, system_error};
 
 use crate::{
     ActorSystem, DeadLetter, MethodInfo, RemoteCall, SystemError,
-    call::parts::CallParts,
-    cell::{ActorCell, Envelope},
+    cell::{ActorCell, Envelope, parts::CallParts},
     system::{encoding::record_with, report},
 };
 

@@ -7,7 +7,8 @@ use crate::{
     ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DecodeContext,
     DistributedActor, FailureOf, Header, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target,
     ThrownOf, ValueOf,
-    call::{CallStage, any_call::TypedCall, begun_already, record},
+    call::{CallStage, begun_already, record},
+    cell::any_call::TypedCall,
     context::{
         frame::{MethodFrame, within},
         trace::TRACE_STATE,

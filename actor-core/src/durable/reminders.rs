@@ -11,8 +11,7 @@ use actor_wire::{FOR_EVER, Instant, now};
 use super::stored::Stored;
 use crate::{
     Context, DistributedActor, Local, Never, ReminderHandler, SystemError,
-    call::{parts::Purpose, reply_cell::ReplyCell},
-    cell::{Job, access::TypedActor},
+    cell::{Job, access::TypedActor, parts::Purpose, reply_cell::ReplyCell},
     lifecycle::hooks::named,
 };
 

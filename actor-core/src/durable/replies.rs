@@ -13,10 +13,8 @@ use super::{
 };
 use crate::{
     ActorSystem, Arguments, BoxFuture, CodecError, Context, DecodeContext, DistributedActor, FailureOf, Local,
-    MethodInfo, MethodTypes, NameTable, Never, OnceReply, PostNumber, Reply, RequirementOf, SystemError,
-    call::reply_cell::ReplyCell,
-    catch_panic,
-    cell::{Job, access::TypedActor},
+    MethodInfo, MethodTypes, NameTable, Never, OnceReply, PostNumber, Reply, RequirementOf, SystemError, catch_panic,
+    cell::{Job, access::TypedActor, reply_cell::ReplyCell},
     lifecycle::hooks::named,
 };
 

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     BoxFuture, DistributedActor, Local, MethodInfo, OnceId, Outcome, PostMark, Presence, SystemError,
-    call::reply_cell::ReplyReceiver, system::spans::JobSpans,
+    cell::reply_cell::ReplyReceiver, system::spans::JobSpans,
 };
 
 /// Loads and saves the state of one actor. For crates that keep actors in a store.

@@ -28,16 +28,14 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
     OnceReply, Outcome, Presence, SpawnOptions, SystemError,
-    call::{
-        enqueue::Stop,
-        once::user_in,
-        parts::Purpose,
-        reply_cell::{ReplyCell, ReplyReceiver},
-    },
     cell::{
         ActorCell, AnyActor, AnyWork, CellCore, CellState, Envelope, Job, JobEnd, JobHead, OnFailure, PendingMethod,
         Remains, StateOwner,
         access::{Access, TypedActor},
+        enqueue::Stop,
+        once::user_in,
+        parts::Purpose,
+        reply_cell::{ReplyCell, ReplyReceiver},
     },
     context::frame::as_unloading,
     lifecycle::hooks,

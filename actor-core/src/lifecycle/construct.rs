@@ -16,8 +16,12 @@ use crate::{
     ActorIdentity, ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, CancelToken, Constructor, Context,
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
-    call::{abandoned::MethodEnding, parts::CallParts, peer_answer::PanicPolicy},
-    cell::running_job::{Interruption, RunningJob},
+    cell::{
+        abandoned::MethodEnding,
+        parts::CallParts,
+        peer_answer::PanicPolicy,
+        running_job::{Interruption, RunningJob},
+    },
     context::{header::Header, scope::Named},
     scheduler::{
         deadline::Expiry,

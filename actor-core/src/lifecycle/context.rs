@@ -11,8 +11,7 @@ use actor_wire::{Instant, lock};
 use crate::{
     ActorRef, ActorSystem, AnyLocal, CallScope, Callable, Context, Exit, ExitReason, IdOf, Local, MethodInfo, NodeId,
     Peer, Target, Termination, WeakLocal,
-    call::enqueue::Stop,
-    cell::{ActorCell, CellCore, Counted, references::Fate},
+    cell::{ActorCell, CellCore, Counted, enqueue::Stop, references::Fate},
     push_and_tidy,
     scheduler::cohort::Cohort,
     system::SharedContext,

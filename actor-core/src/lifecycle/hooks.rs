@@ -17,10 +17,8 @@ use tokio::sync::watch;
 use super::{context::panicked_in, tasks::contained};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason,
-    Settings, Terminated,
-    call::enqueue::Stop,
-    catch_panic,
-    cell::{ActorCell, ActorType, CellState, Job, access::TypedActor, named::WeakNamed},
+    Settings, Terminated, catch_panic,
+    cell::{ActorCell, ActorType, CellState, Job, access::TypedActor, enqueue::Stop, named::WeakNamed},
     context::frame::{MethodFrame, within},
     scheduler::{deadline::Expiry, next_task::begin_long_method},
     system::abilities,

@@ -18,14 +18,14 @@ use super::{context::StateMark, tasks::contained};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Local,
     Method, MethodInfo, Outcome, SystemError,
-    call::{
-        CallOptions, CallStage, begun_already,
+    call::{CallOptions, CallStage, begun_already},
+    cell::{
+        ActorCell, CellCore, Job,
         enqueue::{EnqueueMode, WhenFull},
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    cell::{ActorCell, CellCore, Job},
     context::cancel::Latch,
     system::instance::info_of,
 };

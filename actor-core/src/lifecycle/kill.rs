@@ -4,7 +4,7 @@ use std::future::pending;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, FailureOf, SystemError, Terminated,
-    call::enqueue::Stop,
+    cell::enqueue::Stop,
     context::{cancel::CancelOnDrop, wait_recording::await_request},
     push_and_tidy,
 };

@@ -10,8 +10,7 @@ use actor_wire::{lock, wake};
 
 use crate::{
     ActorSystem, Exit, ExitReason, Terminated,
-    call::enqueue::Stop,
-    cell::{ActorCell, CellState, Remains, StateOwner},
+    cell::{ActorCell, CellState, Remains, StateOwner, enqueue::Stop},
     context::waits::Waits,
 };
 

@@ -20,8 +20,8 @@ use super::{
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
     Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
-    call::{CallOptions, enqueue::Stop},
-    cell::{ActorCell, CellCore, access::TypedActor},
+    call::CallOptions,
+    cell::{ActorCell, CellCore, access::TypedActor, enqueue::Stop},
     context::waits::Waits,
     scheduler::dispatcher::Dispatcher,
 };

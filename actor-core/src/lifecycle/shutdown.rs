@@ -7,12 +7,13 @@ use std::{
 use actor_wire::{Instant, after, later, now};
 use tokio::sync::oneshot;
 
-use super::{draining::Drain, stopping::stop_parents_first};
+use super::draining::Drain;
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, CallScope, Settings, WeakAnyLocal,
     cell::{
         plain_ends::{await_plain_ends, has_other_ends, retain_plain_ends},
         resigned::await_resigned,
+        stopping::stop_parents_first,
     },
     in_method, poll_without_budget,
     scheduler::pool::ReadyPool,

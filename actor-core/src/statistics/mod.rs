@@ -20,6 +20,20 @@ use std::{
     time::Duration,
 };
 
+use actor_wire::{IN_PAGE, Instant, lock, now, try_lock};
+
+use self::{
+    durations::Reported,
+    flows::CALLER,
+    recent::Recent,
+    table::{CounterTable, MethodCounters},
+    thread::THREADS_MAX,
+};
+use crate::{
+    ExitReason, LogLimit, MethodInfo, NodeId, OneLine, SystemError,
+    cell::{abandoned::AbandonedCalls, overload::Overloads},
+};
+
 pub(crate) use self::flows::CallOrigin;
 pub use self::{
     durations::DurationTotals,
@@ -30,18 +44,6 @@ pub use self::{
     supervisors::{ChildReport, DescribeSupervisor, SupervisorReport, Supervisors},
     table::MethodTotals,
 };
-use self::{
-    durations::Reported,
-    flows::CALLER,
-    recent::Recent,
-    table::{CounterTable, MethodCounters},
-    thread::THREADS_MAX,
-};
-use crate::{
-    ExitReason, LogLimit, MethodInfo, NodeId, OneLine, SystemError, call::abandoned::AbandonedCalls,
-    cell::overload::Overloads,
-};
-use actor_wire::{IN_PAGE, Instant, lock, now, try_lock};
 
 /// How long errors of methods are recorded after a tool has asked for them.
 const WATCHED_TIME: Duration = Duration::from_secs(60);

@@ -8,10 +8,10 @@ use super::{
 };
 use crate::{
     ActorSystem, Callable, CancelToken, Incoming, MethodInfo, MethodTypes,
-    call::parts::CallParts,
     cell::{
         ActorCell, AnyActor, Job,
         access::{Access, Lend},
+        parts::CallParts,
     },
 };
 

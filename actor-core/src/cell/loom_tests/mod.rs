@@ -23,7 +23,7 @@ use loom::{
 };
 
 use super::mailbox::{Batch, Mailbox, MailboxItem, Next, Pushed, Sent};
-use crate::{call::enqueue::Stop, scheduler::estimate::RunMode};
+use crate::{cell::enqueue::Stop, scheduler::estimate::RunMode};
 
 /// Jobs from this number on may interleave.
 const SHARED: u32 = 100;

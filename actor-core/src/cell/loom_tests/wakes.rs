@@ -3,7 +3,7 @@
 use super::*;
 use crate::{
     Never, Outcome, SystemError,
-    call::reply_cell::{ReplyCell, ReplyReceiver, Waited},
+    cell::reply_cell::{ReplyCell, ReplyReceiver, Waited},
     scheduler::future_set::FutureSet,
 };
 

@@ -12,7 +12,7 @@ use actor_wire::Instant;
 use tokio::sync::SetOnce;
 
 use super::{KEPT_LENGTH_MAX, aside::Aside};
-use crate::{CallScope, MethodInfo, call::enqueue::Stop, scheduler::estimate::RunMode};
+use crate::{CallScope, MethodInfo, cell::enqueue::Stop, scheduler::estimate::RunMode};
 
 /// The properties of a job that matter to the mailbox.
 pub(crate) trait MailboxItem {

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::{Mailbox, MailboxItem, backlog::QueuedJob};
-use crate::call::enqueue::Stop;
+use crate::cell::enqueue::Stop;
 
 /// The smallest and the largest number of messages that are taken out together.
 const MORE_MIN: usize = if cfg!(loom) { 1 } else { 4 };

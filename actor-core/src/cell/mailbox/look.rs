@@ -7,8 +7,10 @@ use actor_wire::now;
 use super::backlog::LongRun;
 use crate::{
     ActorState, CallScope, MethodInfo, MethodTypes, RunningCall, WaitingJob,
-    call::enqueue::Stop,
-    cell::mailbox::{Mailbox, MailboxItem},
+    cell::{
+        enqueue::Stop,
+        mailbox::{Mailbox, MailboxItem},
+    },
     scheduler::coarse_clock,
 };
 

@@ -6,7 +6,7 @@ use actor_wire::store_waker;
 
 use super::{Mailbox, MailboxItem, backlog::Sharing};
 use crate::{
-    call::enqueue::Stop,
+    cell::enqueue::Stop,
     scheduler::next_task::{wake_actor, wake_after_methods},
 };
 

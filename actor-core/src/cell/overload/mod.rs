@@ -26,7 +26,7 @@ use self::{
 use super::{ActorCell, Envelope};
 use crate::{
     ActorSystem, CallScope, CancelToken, SystemError,
-    call::parts::CallParts,
+    cell::parts::CallParts,
     context::{cancel::CancelOnDrop, header::Header},
     scheduler::next_task::free_next_task,
 };

@@ -16,7 +16,7 @@ use std::{fmt, time::Duration};
 
 use actor_wire::{FOR_EVER, Instant, later};
 
-use crate::{call::parts::CallParts, context::header::Header};
+use crate::{cell::parts::CallParts, context::header::Header};
 
 /// An overload lasts at least this long after a refusal. With short deadlines the queue is short, too, and often runs empty by
 /// chance. Each time, further calls would have to miss their deadlines to show that the overload goes on.

@@ -13,8 +13,9 @@ use actor_wire::lock;
 use super::workers::{AnyFactory, Workers};
 use crate::{
     ActorSystem, BoxFuture, CallScope, ExitReason,
-    call::enqueue::Stop,
-    cell::{ActorCell, AnyActor, CellState, JobEnd, PendingMethod, Remains, StateOwner, access::no_state},
+    cell::{
+        ActorCell, AnyActor, CellState, JobEnd, PendingMethod, Remains, StateOwner, access::no_state, enqueue::Stop,
+    },
     context::waits::Waits,
     lifecycle::{options::CellOptions, restart_state::RestartState, start_gate::StartGate},
     system::SharedContext,

@@ -16,8 +16,7 @@ use std::{
 use super::load::{Assignment, Loads, WorkerUse};
 use crate::{
     ActorSystem,
-    call::parts::Purpose,
-    cell::{ActorCell, Envelope, Job, mailbox::MailboxItem},
+    cell::{ActorCell, Envelope, Job, mailbox::MailboxItem, parts::Purpose},
 };
 
 /// Stands for the number of a job that did not come through the queue. No mark waits for such a job.

@@ -18,13 +18,12 @@ use super::{
     turn::WorkerTurn,
 };
 use crate::{
-    ActorSystem, BoxFuture, Exit, ExitReason, Terminated,
-    call::{
+    ActorSystem, BoxFuture, Exit, ExitReason, Terminated, catch_panic,
+    cell::{
+        ActorCell, ActorType, CellCore, CellState, Envelope, Job, PendingMethod, StateOwner,
         enqueue::{EnqueueMode, Stop, WhenFull},
         parts::Purpose,
     },
-    catch_panic,
-    cell::{ActorCell, ActorType, CellCore, CellState, Envelope, Job, PendingMethod, StateOwner},
     context::frame::as_method,
     lifecycle::{options::CellOptions, start_gate::StartGate},
 };

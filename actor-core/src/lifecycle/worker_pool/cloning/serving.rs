@@ -14,18 +14,15 @@ use actor_wire::drop_safely;
 
 use super::Cloner;
 use crate::{
-    ActorSystem, MethodInfo, ResultHandler,
-    call::{
-        enqueue::{Stop, panicked},
-        parts::Purpose,
-    },
-    catch_panic,
+    ActorSystem, MethodInfo, ResultHandler, catch_panic,
     cell::{
         ActorCell, AnyActor, CellState, CloneAttempt, Envelope, Job, JobEnd,
         cloned_call::ClonedCall,
         clones::{CallKind, Clones},
+        enqueue::{Stop, panicked},
         input_calls::pause_if_unreferenced,
         mailbox::LongRun,
+        parts::Purpose,
     },
     context::frame::{MethodKind, PanicText, as_method},
 };

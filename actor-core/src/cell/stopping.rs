@@ -9,8 +9,8 @@ use actor_wire::{OnDrop, lock};
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal,
-    call::{enqueue::Stop, reference::stop_remote},
-    cell::{ActorCell, Job},
+    call::reference::stop_remote,
+    cell::{ActorCell, Job, enqueue::Stop},
     context::{cancel::Latch, wait_recording::await_request},
 };
 

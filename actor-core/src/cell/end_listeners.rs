@@ -10,11 +10,11 @@ use std::{
 use actor_wire::{lock, wake};
 use tokio::sync::SetOnce;
 
-use super::link::{ActorEnd, LinkKind};
 use crate::{
     ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
     cell::{ActorCell, caller_polled::CallerSlot, input_calls::InputCalls, overload::Overload},
     context::{cancel::CancelOnDrop, waits::Waits},
+    lifecycle::link::{ActorEnd, LinkKind},
     scheduler::delegations::Delegations,
     system::SharedContext,
 };

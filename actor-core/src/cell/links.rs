@@ -2,20 +2,25 @@
 //!
 //! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
-use std::{fmt::Display, future::poll_fn, mem, sync::Arc, sync::MutexGuard, task::Poll};
+use std::{
+    fmt::Display,
+    future::poll_fn,
+    mem,
+    sync::{Arc, MutexGuard},
+    task::Poll,
+};
 
 use actor_wire::{after, wake};
 
-use super::{
-    end_listeners::{Added, LinkState, LinkTable, LinkedActor},
-    hooks::despite_panic,
-    link::{ActorEnd, LinkKind},
-};
+use super::end_listeners::{Added, LinkState, LinkTable, LinkedActor};
 use crate::{
     ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, LinkSignal, StopTime,
     Terminated, TerminationHandler, WeakAnyLocal,
-    call::enqueue::Stop,
-    cell::{ActorCell, CellCore, Job, nothing},
+    cell::{ActorCell, CellCore, Job, enqueue::Stop, nothing},
+    lifecycle::{
+        hooks::despite_panic,
+        link::{ActorEnd, LinkKind},
+    },
     system::{abilities, internals},
 };
 
