@@ -1,8 +1,12 @@
 //! Calls: futures that send nothing until they are awaited.
 
+pub(crate) mod arguments;
 mod caller_types;
 pub(crate) mod cast;
 pub(crate) mod erased_ref;
+pub(crate) mod extension;
+#[cfg(feature = "keys")]
+pub(crate) mod fingerprint;
 pub(crate) mod forward;
 pub(crate) mod group;
 pub(crate) mod nested;
@@ -15,6 +19,7 @@ pub(crate) mod proto_ref;
 pub(crate) mod queued;
 pub(crate) mod reference;
 pub(crate) mod remote_call;
+pub(crate) mod repeat;
 pub(crate) mod start_joins;
 mod unawaited;
 pub(crate) mod when_local;

@@ -11,7 +11,6 @@ use std::{
 use bytes::Bytes;
 
 use super::{
-    arguments::{self, unencodable},
     effects::EntityPart,
     post::{Effects, Post, PostAddress, Signature, StoredValues},
     replies::OnReply,
@@ -22,7 +21,10 @@ use crate::{
     ActorRef, ActorSystem, Arguments, Call, Callable, Context, DeclaredOf, DecodeContext, DistributedActor,
     EntityNames, ExitReason, IdOf, Method, MethodInfo, MethodTypes, Presence, ReminderTime, SystemError, Target,
     WeakLocal,
-    call::CallStage,
+    call::{
+        CallStage,
+        arguments::{self, unencodable},
+    },
     system::{TargetPlace, instance::info_of, local_only::check_encodable, method::types_of},
 };
 
@@ -343,7 +345,7 @@ impl Post {
     #[cfg(feature = "keys")]
     pub fn is<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(&self, call: &Call<'_, M, B>) -> bool {
         let print = |args: &M::Args| {
-            super::fingerprint::fingerprint(info_of!(M, B), &|is_json| arguments::encode(args, is_json)).ok()
+            crate::call::fingerprint::fingerprint(info_of!(M, B), &|is_json| arguments::encode(args, is_json)).ok()
         };
         let own = self.arguments::<B::System, M::Args>(call.target.system()).as_ref().and_then(print);
         address_of(call.target).as_ref() == Some(&self.to)

@@ -1,11 +1,7 @@
 //! Stored state, reminders, and calls that take effect once.
 
-mod arguments;
 mod effects;
 pub(crate) mod entity_context;
-pub(crate) mod exactly_once;
-#[cfg(feature = "keys")]
-pub(crate) mod fingerprint;
 pub(crate) mod moved;
 pub(crate) mod pending_change;
 pub(crate) mod post;

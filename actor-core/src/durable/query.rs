@@ -2,12 +2,11 @@
 
 use std::{any::Any, fmt, future::poll_fn, marker::PhantomData, pin::Pin, time::Duration};
 
-use super::exactly_once::copied;
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DecodeContext,
     DistributedActor, FailureOf, Header, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target,
     ThrownOf, ValueOf,
-    call::{CallStage, begun_already, record},
+    call::{CallStage, begun_already, record, repeat::copied},
     cell::any_call::TypedCall,
     context::{
         frame::{MethodFrame, within},

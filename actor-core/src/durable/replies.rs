@@ -6,14 +6,15 @@ use actor_wire::Described;
 use bytes::Bytes;
 
 use super::{
-    arguments,
     effects::EntityPart,
     post::{StoredValues, Written},
     stored::Stored,
 };
 use crate::{
     ActorSystem, Arguments, BoxFuture, CodecError, Context, DecodeContext, DistributedActor, FailureOf, Local,
-    MethodInfo, MethodTypes, NameTable, Never, OnceReply, PostNumber, Reply, RequirementOf, SystemError, catch_panic,
+    MethodInfo, MethodTypes, NameTable, Never, OnceReply, PostNumber, Reply, RequirementOf, SystemError,
+    call::arguments,
+    catch_panic,
     cell::{Job, access::TypedActor, reply_cell::ReplyCell},
     lifecycle::hooks::named,
 };

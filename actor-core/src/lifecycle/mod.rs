@@ -5,6 +5,7 @@ pub(crate) mod context;
 pub(crate) mod draining;
 pub(crate) mod hooks;
 pub(crate) mod inputs;
+pub(crate) mod interface;
 pub(crate) mod kill;
 pub(crate) mod link;
 pub(crate) mod main_task;

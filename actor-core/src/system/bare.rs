@@ -7,11 +7,10 @@
 
 use std::{fmt, marker::PhantomData, ops::Deref};
 
-use super::{
-    chain::{Chain, Slot},
-    interface::StoredType,
+use super::chain::{Chain, Slot};
+use crate::{
+    ActorSystem, Callable, Context, DistributedActor, Entry, Never, Proxy, Target, lifecycle::interface::StoredType,
 };
-use crate::{ActorSystem, Callable, Context, DistributedActor, Entry, Never, Proxy, Target};
 
 /// An actor without methods of its own.
 // rustc names this trait for any type that is not `Callable`, because of the impl below.

@@ -4,10 +4,9 @@ use std::{fmt::Display, marker::PhantomData};
 
 use bytes::Bytes;
 
-use super::post::Written;
 use crate::{
     Arguments, Codec, CodecError, DecodeContext, EncodeBuffer, EntityNames, InvocationDecoder, InvocationEncoder,
-    MethodInfo, NameTable, SystemError, catch_panic,
+    MethodInfo, NameTable, SystemError, catch_panic, durable::post::Written,
 };
 
 /// Encodes arguments, followed by the names of their entities. With `is_json`, it writes pieces of JSON, and no names.

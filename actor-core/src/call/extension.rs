@@ -5,8 +5,10 @@
 
 use std::marker::PhantomData;
 
-use super::{MethodKinds, assertions::assert_new_name};
-use crate::{Callable, Entry, Forward, MethodInfo};
+use crate::{
+    Callable, Entry, Forward, MethodInfo,
+    system::{MethodKinds, assertions::assert_new_name},
+};
 
 /// What the other impls of an actor need to know of its own impl. It is the inherent constant `__OWN_IMPL`, which other
 /// crates cannot see.
