@@ -11,7 +11,9 @@ mod context;
 mod durable;
 mod intercept;
 mod lifecycle;
+mod restartable;
 mod scheduler;
+mod servers;
 mod statistics;
 mod streams;
 mod sync;
@@ -59,17 +61,17 @@ pub use self::{
         link::LinkSignal,
         options::{Decide, Overflow, Overflowed, SpawnOptions, Transform},
         reserved::{Reserved, reserve},
-        restartable::RestartableActor,
         shutdown::shutdown,
         spawn::{spawn, spawn_with, try_spawn_with},
         start::{Orphan, Spawn, SpawnSystem},
         timers::Timer,
-        worker_pool::{
-            cloning::{spawn_cloned, spawn_cloned_with},
-            spawn_pool, spawn_pool_with,
-        },
     },
+    restartable::RestartableActor,
     scheduler::{dispatcher::Dispatcher, next_task::wake_later, settings::Settings, yielding::yield_now},
+    servers::{
+        cloning::{spawn_cloned, spawn_cloned_with},
+        worker_pool::{spawn_pool, spawn_pool_with},
+    },
     statistics::{
         CallSide, Calling, ChildReport, DescribeSupervisor, DurationTotals, ErrorType, ExitEvent, FailureEvent,
         FlowTotals, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport,
@@ -108,7 +110,6 @@ pub use self::{
         draining::await_ready_work,
         options::options_of_child,
         shutdown::{Shutdown, ShutdownSteps, await_stopped},
-        worker_pool::WorkerFactory,
     },
     scheduler::{
         budget::poll_without_budget,
@@ -119,6 +120,7 @@ pub use self::{
         tick::{next_tick, tick_now},
         woken_queue::{KeyWaker, WokenQueue},
     },
+    servers::worker_pool::WorkerFactory,
     system::{
         any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
         dead_letter_log::DeadLetterLog,

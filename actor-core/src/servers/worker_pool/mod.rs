@@ -9,7 +9,6 @@
 //!
 //! `cloning/` is the pool that grows with its calls.
 
-pub(crate) mod cloning;
 mod front;
 mod load;
 mod roster;
@@ -26,15 +25,15 @@ use self::{
     front::{Front, stop_workers},
     workers::{AnyFactory, OnStarted},
 };
-use super::{
-    hooks::{run_start, unattended},
-    options::{CellOptions, SpawnOptions},
-    restart_state::RestartState,
-    start_gate::StartGate,
-};
 use crate::{
     ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, WeakLocal,
     cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
+    lifecycle::{
+        hooks::{run_start, unattended},
+        options::{CellOptions, SpawnOptions},
+        restart_state::RestartState,
+        start_gate::StartGate,
+    },
 };
 
 /// Spawns `workers` actors on `system`, behind one reference with one queue. Each call goes to a worker that is free.

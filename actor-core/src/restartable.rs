@@ -8,22 +8,22 @@ use std::{
     task::{Context as TaskContext, Poll},
 };
 
-use super::{
-    construct::{Construction, for_caller},
-    hooks,
-    options::SpawnOptions,
-    restart_state::RestartState,
-    spawn::UnstartedActor,
-    start_gate::StartGate,
-    worker_pool::WorkerFactory,
-};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
     Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
     call::CallOptions,
     cell::{ActorCell, CellCore, access::TypedActor, enqueue::Stop},
     context::waits::Waits,
+    lifecycle::{
+        construct::{Construction, for_caller},
+        hooks,
+        options::SpawnOptions,
+        restart_state::RestartState,
+        spawn::UnstartedActor,
+        start_gate::StartGate,
+    },
     scheduler::dispatcher::Dispatcher,
+    servers::worker_pool::WorkerFactory,
 };
 
 /// An actor that can be restarted with a new state when the old one has ended.
