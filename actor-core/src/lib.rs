@@ -41,7 +41,7 @@ pub use self::{
         any_local::execute_distributed_target,
         once::{OnceKey, OnceNumbers, OnceReply, PostMark, PostNumber, Repeat},
     },
-    context::{cancel::CancelToken, peer::Peer, scope::CallScope, trace::TracePropagator},
+    context::{cancel::CancelToken, error_type::ErrorType, peer::Peer, scope::CallScope, trace::TracePropagator},
     durable::{
         entity_context::{EntitySystem, Posting},
         pending_change::PendingChange,
@@ -73,9 +73,8 @@ pub use self::{
         worker_pool::{spawn_pool, spawn_pool_with},
     },
     statistics::{
-        CallSide, Calling, ChildReport, DescribeSupervisor, DurationTotals, ErrorType, ExitEvent, FailureEvent,
-        FlowTotals, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport,
-        Supervisors,
+        CallSide, Calling, ChildReport, DescribeSupervisor, DurationTotals, ExitEvent, FailureEvent, FlowTotals,
+        LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport, Supervisors,
         actor_state::{ActorState, RunningCall, WaitingJob},
     },
     system::{
@@ -100,7 +99,7 @@ pub use self::{
     },
     context::{
         frame::in_method,
-        header::{Header, Incoming},
+        header::Header,
         inherited::Inherited,
         own_error::OwnError,
         wait_recording::{await_end, await_request},
@@ -122,6 +121,7 @@ pub use self::{
     },
     servers::worker_pool::WorkerFactory,
     system::{
+        Incoming,
         any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
         dead_letter_log::DeadLetterLog,
         instance::find_instance_method,

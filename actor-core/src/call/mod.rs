@@ -19,6 +19,7 @@ pub(crate) mod proto_ref;
 pub(crate) mod queued;
 pub(crate) mod reference;
 pub(crate) mod remote_call;
+pub(crate) mod remote_wait;
 pub(crate) mod repeat;
 pub(crate) mod start_joins;
 mod unawaited;

@@ -8,12 +8,13 @@ use tracing::Span;
 use super::nested;
 use crate::{
     ActorSystem, Call, CallScope, Callable, Context, Method, MethodInfo, Outcome, Settings, SystemError, TraceParent,
-    cell::{ActorCell, abandoned::MethodEnding, parts::Unsent},
+    cell::{ActorCell, parts::Unsent},
     context::{
         follow_up::mark_follow_up,
         frame::{current_metadata, current_trace, has_trace_or_metadata},
         header::Header,
         metadata::Metadata,
+        method_ending::MethodEnding,
         trace::{TRACE_STATE, checked_trace_state, trace_state_in},
     },
     system::{

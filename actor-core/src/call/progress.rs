@@ -10,13 +10,13 @@ use tracing::Span;
 
 use super::{
     CallOptions, CallStage,
-    nested::note_unexecuted,
     overdue::limit_call,
     polling::PollingCall,
     queued::{PendingReply, QueuedCall},
 };
 use crate::{
     ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, OwnError, SystemError, SystemFailure,
+    call::remote_wait::keep_wait,
     cell::{
         ActorCell,
         any_call::{AnyCall, MethodFacts, SentArguments},
@@ -29,7 +29,8 @@ use crate::{
         follow_up::{mark_follow_up, note_reply},
         frame::{has_frame, note_effect, with_open_scope},
         header::Header,
-        wait_recording::{keep_wait, record_remote_wait},
+        nested_calls::note_unexecuted,
+        wait_recording::record_remote_wait,
     },
     streams::sending::SentStreams,
     system::{

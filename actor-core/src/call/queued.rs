@@ -16,13 +16,13 @@ use crate::{
     ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
     cell::{
         ActorCell, Ticket,
-        abandoned::MethodEnding,
         parts::CallParts,
         reply_cell::{CountLate, ReplyCell, ReplyReceiver, Waited},
         result_to::{Receiver, ResultCell},
     },
     context::{
         header::Header,
+        method_ending::MethodEnding,
         wait_recording::record_wait,
         waits::{Turn, Wait, WaitFor, Waits},
     },

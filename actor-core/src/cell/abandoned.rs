@@ -5,51 +5,16 @@
 
 use std::{
     future::poll_fn,
-    sync::Mutex,
     task::{Context, Poll, ready},
     time::Duration,
 };
 
 use actor_wire::{Instant, LogLimit, after, lock};
 
-use crate::{ActorSystem, BoxFuture, CancelToken, MethodInfo, push_and_tidy, scheduler::deadline::Expiry};
-
-/// What a method does when its caller gives up.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum MethodEnding {
-    /// It runs on, unless it hangs, or its node shuts down.
-    Default,
-    /// It always runs to its end.
-    Complete,
-    /// It ends at its next await.
-    Cancellable,
-}
-
-/// The caller of a method on another node.
-pub(crate) struct RemoteCaller {
-    pub(crate) cancel: CancelToken,
-    /// When it stops waiting, even if the token does not say so.
-    pub(crate) waits_until: Option<Instant>,
-}
-
-/// What a system knows of the methods whose remote callers have left.
-#[derive(Default)]
-pub(crate) struct AbandonedCalls {
-    /// Some of these calls have ended.
-    tokens: Mutex<Vec<CancelToken>>,
-    /// Limits the warnings of those that hang.
-    lines: LogLimit,
-}
-
-impl AbandonedCalls {
-    /// Ends these methods at their next await. For a shutdown whose drain time is over.
-    pub(crate) fn abort(&self) {
-        let tokens = std::mem::take(&mut *lock(&self.tokens));
-        for token in tokens {
-            token.abort();
-        }
-    }
-}
+use crate::{
+    ActorSystem, BoxFuture, CancelToken, MethodInfo, context::method_ending::RemoteCaller, push_and_tidy,
+    scheduler::deadline::Expiry,
+};
 
 /// Follows a remote caller, and then the time that its method has to finish.
 #[derive(Default)]

@@ -23,13 +23,13 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, DeadLetter, ExitReason, MethodInfo, SystemError, Terminated, WeakAnyLocal,
     cell::{
-        abandoned::MethodEnding,
         end_listeners::{EndListeners, LinkTable},
         enqueue::Stop,
         parts::Purpose,
     },
     context::{
         frame::PanicText,
+        method_ending::MethodEnding,
         wait_recording::record_wait,
         waits::{WaitFor, Waits},
     },

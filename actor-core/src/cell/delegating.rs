@@ -15,16 +15,11 @@ use super::{Work, WorkPart, nothing};
 use crate::{
     Arguments, BoxFuture, CallScope, Callable, CancelToken, DeclaredOf, Delegated, Method, MethodInfo, OnceReply,
     Outcome, Reply, SystemError,
-    cell::{
-        abandoned::{MethodEnding, RemoteCaller},
-        enqueue::panicked,
-        parts::CallParts,
-        reply_cell::ReplyReceiver,
-        result_to::Receiver,
-    },
+    cell::{enqueue::panicked, parts::CallParts, reply_cell::ReplyReceiver, result_to::Receiver},
     context::{
         frame::{MethodFrame, within},
         header::Header,
+        method_ending::{MethodEnding, RemoteCaller},
     },
     system::{any_result::ResultSlot, delegated::ReplySource, spans::JobSpans},
 };

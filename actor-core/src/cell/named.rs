@@ -5,9 +5,10 @@ use std::sync::{Arc, Weak};
 use super::{ActorCell, CellCore, Counted};
 use crate::{
     ActorSystem, BoxFuture, MethodInfo, SystemError,
-    cell::abandoned::{MethodEnding, RemoteCaller, limit_reply},
+    cell::abandoned::limit_reply,
     context::{
         frame::{MethodFrame, MethodKind, OpensScope},
+        method_ending::{MethodEnding, RemoteCaller},
         scope::Named,
         waits::Waits,
     },

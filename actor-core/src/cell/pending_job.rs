@@ -14,10 +14,10 @@ use super::{
 use crate::{
     ActorSystem, CancelToken, Measured, Outcome,
     cell::{
-        abandoned::{CallerWatch, IfHanging, MethodEnding},
+        abandoned::{CallerWatch, IfHanging},
         result_to::Delivering,
     },
-    context::frame::MethodKind,
+    context::{frame::MethodKind, method_ending::MethodEnding},
     scheduler::next_task::begin_long_method,
 };
 

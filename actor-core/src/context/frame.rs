@@ -14,7 +14,7 @@ use std::{
 use actor_wire::OnDrop;
 
 use super::{header::Header, metadata::Metadata, scope::Named, waits::Waits};
-use crate::{CallScope, MethodInfo, OwnError, TraceParent, catch_panic, cell::abandoned::MethodEnding};
+use crate::{CallScope, MethodInfo, OwnError, TraceParent, catch_panic, context::method_ending::MethodEnding};
 
 // One pointer, because the processor stalls if it copies a wider value that was just written in parts.
 scoped_tls_hkt::scoped_thread_local!(static CURRENT: for<'a> &'a Current<'a>);

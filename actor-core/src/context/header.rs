@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_wire::{FOR_EVER, Instant, RareFields, after, forms, now};
 
-use crate::{CallScope, CodecError, OnceReply, Outcome, SystemError, TraceParent, later};
+use crate::{CallScope, CodecError, Outcome, SystemError, TraceParent, later};
 
 /// The options of a call that has begun.
 ///
@@ -220,16 +220,4 @@ impl Header {
         self.rare = if rare.is_empty() { None } else { Some(Arc::new(rare)) };
         Ok(())
     }
-}
-
-/// The header of a call that has arrived, and how its method is to run: see [`IncomingCall`](crate::IncomingCall).
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct Incoming {
-    /// The header.
-    pub header: Header,
-    /// `true` if a method that has proved short may run at once.
-    pub inline: bool,
-    /// Records the result of a call that is to take effect once.
-    pub once: Option<Arc<OnceReply>>,
 }

@@ -20,8 +20,10 @@ use super::{
 };
 use crate::{
     BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent,
-    call::nested::NestedCalls,
-    cell::abandoned::{MethodEnding, RemoteCaller},
+    context::{
+        method_ending::{MethodEnding, RemoteCaller},
+        nested_calls::NestedCalls,
+    },
 };
 
 /// The method's name for a stop hook in a chain of calls. A chain has no other field for that on the wire.

@@ -1,11 +1,6 @@
 //! Records what the running method waits for, with its own actor and with each actor in its chain of calls.
 
-use std::{
-    pin::Pin,
-    ptr,
-    sync::Arc,
-    task::{Context, Poll},
-};
+use std::{ptr, sync::Arc};
 
 use actor_wire::now;
 
@@ -13,10 +8,6 @@ use super::{
     frame::current_waits,
     scope::CallScope,
     waits::{Wait, WaitFor, Waits},
-};
-use crate::{
-    ActorSystem,
-    system::any_result::{AnyResult, Awaited, AwaitedResult},
 };
 
 /// Records a wait until the result is dropped. `describe` is called only if an actor waits.
@@ -68,28 +59,4 @@ pub(crate) fn record_remote_wait(caller: &CallScope) -> Option<Arc<Wait>> {
     // A stop hook does not wait for input.
     let may_be_long_poll = caller.first_of_child()?.is_call();
     Some(record_in_chain(caller, Arc::default(), WaitFor::Reply { may_be_long_poll }))
-}
-
-/// Returns a call to another node that keeps `wait` until it ends.
-#[inline]
-pub(crate) fn keep_wait<S: ActorSystem>(call: Awaited<'_, S>, wait: Option<Arc<Wait>>) -> Awaited<'_, S> {
-    match wait {
-        Some(wait) => Box::pin(CallOfChild { call, _wait: wait }),
-        None => call,
-    }
-}
-
-struct CallOfChild<'a, S: ActorSystem> {
-    call: Awaited<'a, S>,
-    _wait: Arc<Wait>,
-}
-
-impl<S: ActorSystem> AwaitedResult<S> for CallOfChild<'_, S> {
-    fn poll_result(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        result: &mut dyn AnyResult<S>,
-    ) -> Poll<Result<(), S::Error>> {
-        self.call.as_mut().poll_result(cx, result)
-    }
 }

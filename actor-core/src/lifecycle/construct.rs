@@ -17,12 +17,11 @@ use crate::{
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
     cell::{
-        abandoned::MethodEnding,
         parts::CallParts,
         peer_answer::PanicPolicy,
         running_job::{Interruption, RunningJob},
     },
-    context::{header::Header, scope::Named},
+    context::{header::Header, method_ending::MethodEnding, scope::Named},
     scheduler::{
         deadline::Expiry,
         estimate::{Estimates, RunMode},

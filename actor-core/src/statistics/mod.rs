@@ -1,10 +1,12 @@
 //! What an actor system knows about its calls and actors: counters, latencies, and the latest failures and exits.
 
+pub(crate) mod abandoned_calls;
 pub(crate) mod actor_state;
 mod durations;
 mod errors;
 mod flows;
 mod latency;
+pub(crate) mod overloads;
 mod recent;
 mod supervisors;
 mod table;
@@ -30,14 +32,13 @@ use self::{
     thread::THREADS_MAX,
 };
 use crate::{
-    ExitReason, LogLimit, MethodInfo, NodeId, OneLine, SystemError,
-    cell::{abandoned::AbandonedCalls, overload::Overloads},
+    ErrorType, ExitReason, LogLimit, MethodInfo, NodeId, OneLine, SystemError,
+    statistics::{abandoned_calls::AbandonedCalls, overloads::Overloads},
 };
 
 pub(crate) use self::flows::CallOrigin;
 pub use self::{
     durations::DurationTotals,
-    errors::ErrorType,
     flows::{Calling, FlowTotals},
     latency::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured},
     recent::{ExitEvent, FailureEvent, Shown},

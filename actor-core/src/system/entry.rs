@@ -1,18 +1,19 @@
 //! The entries of an actor's dispatch table. `cell/execute.rs` fills them.
 
-use std::{any::Any, marker::PhantomData, task::Context};
+use std::{any::Any, marker::PhantomData, sync::Arc, task::Context};
 
 use super::{
     any_result::{BegunMethod, Receive},
     instance::Instance,
 };
 use crate::{
-    ActorSystem, Callable, CancelToken, Incoming, MethodInfo, MethodTypes,
+    ActorSystem, Callable, CancelToken, MethodInfo, MethodTypes, OnceReply,
     cell::{
         ActorCell, AnyActor, Job,
         access::{Access, Lend},
         parts::CallParts,
     },
+    context::header::Header,
 };
 
 /// One entry of a dispatch table.
@@ -105,4 +106,16 @@ impl MethodKinds {
         }
         kinds
     }
+}
+
+/// The header of a call that has arrived, and how its method is to run: see [`IncomingCall`](crate::IncomingCall).
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Incoming {
+    /// The header.
+    pub header: Header,
+    /// `true` if a method that has proved short may run at once.
+    pub inline: bool,
+    /// Records the result of a call that is to take effect once.
+    pub once: Option<Arc<OnceReply>>,
 }

@@ -230,7 +230,7 @@ impl<'a, S: ActorSystem> Callee<'a, S> {
     /// Returns `true` if `method` is known to end when its caller gives up.
     pub(crate) fn cancels(&self, method: &MethodInfo) -> bool {
         match self.local() {
-            Some(actor) => actor.ending_of(method) == crate::cell::abandoned::MethodEnding::Cancellable,
+            Some(actor) => actor.ending_of(method) == crate::context::method_ending::MethodEnding::Cancellable,
             None => method.is_cancellable(),
         }
     }

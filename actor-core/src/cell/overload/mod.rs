@@ -31,8 +31,8 @@ use crate::{
     scheduler::next_task::free_next_task,
 };
 
+pub(crate) use self::approach::Approach;
 pub use self::report::{OverloadedActor, overloaded_actors};
-pub(crate) use self::{approach::Approach, report::Overloads};
 
 /// What a cell knows of its overload.
 #[derive(Default)]

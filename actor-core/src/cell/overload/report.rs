@@ -1,35 +1,18 @@
 //! Shows the actors that are overloaded: to tools that ask, and in the log.
 
 use std::{
-    any::Any,
-    collections::BTreeMap,
     fmt,
-    sync::{Arc, Mutex, MutexGuard, Weak},
+    sync::{Arc, MutexGuard, Weak},
 };
 
-use actor_wire::{Instant, LogLimit, LogLine, OneLine, StateLog, StateWarning, after, later, lock, now};
+use actor_wire::{Instant, OneLine, StateLog, StateWarning, after, later, lock, now};
 
 use super::{Overload, rule::Cause};
-use crate::{ActorSystem, Statistics, cell::ActorCell, push_and_tidy};
+use crate::{ActorSystem, Statistics, cell::ActorCell, push_and_tidy, statistics::overloads::Overloads};
 
 /// The cure for methods that keep their places while a backend hangs.
 const OVERRUN_HINT: &str = "some of its methods wait for their own calls beyond their deadlines; to free their places, mark \
                             them `cancellable`, or the methods that they call `idempotent`";
-
-/// What a system knows of the overloads of all its actors.
-#[derive(Default)]
-pub(crate) struct Overloads {
-    /// The cells of the actors that are overloaded, or have been.
-    cells: Mutex<Vec<Weak<dyn Any + Send + Sync>>>,
-    /// A limit for each type of actor, so that thousands of entities do not hide the server beside them.
-    lines: Mutex<BTreeMap<&'static str, LogLimit>>,
-}
-
-impl Overloads {
-    fn admit<Id: std::hash::Hash>(&self, actor: &OverloadedActor<Id>) -> Option<LogLine> {
-        lock(&self.lines).entry(actor.type_name).or_default().admit(&actor.id)
-    }
-}
 
 /// What was reported of one actor.
 #[derive(Default)]
@@ -109,8 +92,7 @@ async fn follow<S: ActorSystem>(
     actor: OverloadedActor<S::ActorId>,
     mut log: StateLog,
 ) {
-    static WITHOUT_STATISTICS: Overloads =
-        Overloads { cells: Mutex::new(Vec::new()), lines: Mutex::new(BTreeMap::new()) };
+    static WITHOUT_STATISTICS: Overloads = Overloads::new();
     let overloads = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.overloads);
     let mut has_hinted = false;
     while let Some(cell) = cell.upgrade() {
@@ -120,7 +102,7 @@ async fn follow<S: ActorSystem>(
             let last_overrun = cell.overload().report.last_overrun;
             let needs_hint =
                 !has_hinted && last_overrun.is_some_and(|at| now < later(at, system.settings().call_timeout));
-            let warning = log.note_bad(now, || overloads.admit(&actor));
+            let warning = log.note_bad(now, || overloads.admit(actor.type_name, &actor.id));
             let StateWarning { skipped, remark } = warning.unwrap_or(StateWarning { skipped: None, remark: "" });
             // Such methods may end only after the first warning.
             if needs_hint && !log.is_settled() {
