@@ -35,7 +35,7 @@ pub use self::{
         has_budget,
         reference::{ActorRef, Termination, WeakRef},
         remote_call::{CallHeader, IncomingCall, RemoteCall},
-        repeat::{ExactlyOnce, calendar_distance},
+        repeat::ExactlyOnce,
     },
     cell::{
         any_local::execute_distributed_target,
@@ -47,7 +47,7 @@ pub use self::{
         pending_change::PendingChange,
         post::{Effects, Post, PostAddress, Signature, StoredValues},
         query::{Followed, LiveSystem, Place, Query, Subscribing},
-        reminders::{ReminderTime, calendar_time},
+        reminders::ReminderTime,
         replies::OnReply,
         storage::{HeldReply, Storage},
         stored::spawn_stored,
@@ -67,7 +67,13 @@ pub use self::{
         timers::Timer,
     },
     restartable::RestartableActor,
-    scheduler::{dispatcher::Dispatcher, next_task::wake_later, settings::Settings, yielding::yield_now},
+    scheduler::{
+        calendar::{calendar_distance, calendar_time},
+        dispatcher::Dispatcher,
+        next_task::wake_later,
+        settings::Settings,
+        yielding::yield_now,
+    },
     servers::{
         cloning::{spawn_cloned, spawn_cloned_with},
         worker_pool::{spawn_pool, spawn_pool_with},

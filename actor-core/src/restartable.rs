@@ -16,13 +16,12 @@ use crate::{
     context::waits::Waits,
     lifecycle::{
         construct::{Construction, for_caller},
-        hooks,
         options::SpawnOptions,
         restart_state::RestartState,
         spawn::UnstartedActor,
         start_gate::StartGate,
     },
-    scheduler::dispatcher::Dispatcher,
+    scheduler::{deadline::within_limit, dispatcher::Dispatcher},
     servers::worker_pool::WorkerFactory,
 };
 
@@ -389,7 +388,7 @@ where
     async fn within_limit<T>(&self, future: impl Future<Output = T>) -> Result<T, ExitReason> {
         let settings = self.cell.system.settings();
         let limit = settings.call_timeout.saturating_add(self.cell.hook_time_max());
-        hooks::within_limit(&self.cell.system, limit, future).await.ok_or_else(|| {
+        within_limit(&self.cell.system, limit, future).await.ok_or_else(|| {
             let why = match self.cell.dispatcher() {
                 Some(_) => "its dispatcher was busy for too long",
                 None => "it blocks its thread",
@@ -418,7 +417,7 @@ async fn construct<A: DistributedActor, E: Send + 'static>(
     let timeout = construction.timeout();
     let building = Box::pin(async move { Ok(construction.build(&mut context).await?.map(|actor| (actor, context))) });
     let Some(dispatcher) = dispatcher else { return for_caller(building.await) };
-    for_caller(match hooks::within_limit(system, timeout, dispatcher.run(system, building)).await {
+    for_caller(match within_limit(system, timeout, dispatcher.run(system, building)).await {
         Some(built) => built.unwrap_or_else(Err),
         None => Err(SystemError::Deadline { after: timeout, outcome: Outcome::Unknown }),
     })

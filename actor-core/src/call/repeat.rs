@@ -7,7 +7,7 @@ use std::{
     pin::{Pin, pin},
     sync::Arc,
     task::{Context as TaskContext, Poll, Waker},
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use actor_wire::{after, now, now_or_never};
@@ -38,6 +38,7 @@ use crate::{
         frame::{note_effect, with_open_scope},
         header::Header,
     },
+    scheduler::calendar::calendar_distance,
     system::{
         any_result::{AnyResult, ResultSlot},
         encoding::record_with,
@@ -391,13 +392,6 @@ async fn repeat_until_returned<S: ActorSystem>(
         }
         system.sleep_until(after(pause)).await;
     }
-}
-
-/// Returns the time between two readings of the calendar. A clock that was set back may hide a sleep, so that counts, too.
-#[doc(hidden)]
-#[must_use]
-pub fn calendar_distance(one: SystemTime, other: SystemTime) -> Duration {
-    other.duration_since(one).unwrap_or_else(|back| back.duration())
 }
 
 /// Returns the id of a call whose caller has given it an idempotency key or a number. The id of a key includes a

@@ -18,7 +18,7 @@ use super::{ActorCell, CellCore, references::Fate, released::ReleasedEnds};
 use crate::{
     ActorSystem, AnyLocal,
     context::waits::{Changes, Reach, WaitFor, Waits},
-    lifecycle::hooks::within_limit,
+    scheduler::deadline::within_limit,
     yield_now,
 };
 

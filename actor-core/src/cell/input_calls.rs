@@ -13,7 +13,7 @@ use actor_wire::{Instant, OnDrop, after, lock, now};
 use tokio::sync::Notify;
 
 use super::{ActorCell, Job};
-use crate::{ActorSystem, BoxFuture, lifecycle::hooks::within_limit};
+use crate::{ActorSystem, BoxFuture, scheduler::deadline::within_limit};
 
 /// Limits the first pause of an actor whose calls run side by side. One of them may wait for a paused input, which the runtime
 /// cannot know.

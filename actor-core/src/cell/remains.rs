@@ -22,8 +22,7 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture,
     context::cancel::Latch,
-    lifecycle::hooks::within_limit,
-    scheduler::abandon::DropInLoop,
+    scheduler::{abandon::DropInLoop, deadline::within_limit},
     system::{SharedContext, internals},
 };
 

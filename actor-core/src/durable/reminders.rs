@@ -6,13 +6,14 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use actor_wire::{FOR_EVER, Instant, now};
+use actor_wire::FOR_EVER;
 
 use super::stored::Stored;
 use crate::{
     Context, DistributedActor, Local, Never, ReminderHandler, SystemError,
     cell::{Job, access::TypedActor, parts::Purpose, reply_cell::ReplyCell},
     lifecycle::hooks::named,
+    scheduler::calendar::calendar_time,
 };
 
 /// The time of a reminder: a [`SystemTime`], or a [`Duration`] from now.
@@ -31,18 +32,6 @@ impl ReminderTime for Duration {
     fn on_calendar(self) -> SystemTime {
         let now = calendar_time();
         now.checked_add(self).unwrap_or(now + FOR_EVER)
-    }
-}
-
-/// Returns the time on the calendar. In a paused tokio runtime, it advances with the virtual time.
-#[must_use]
-pub fn calendar_time() -> SystemTime {
-    let measured = now();
-    let real = Instant::now();
-    let time = actor_wire::runtime::system_time();
-    match measured.checked_duration_since(real) {
-        Some(ahead) => time + ahead,
-        None => time - real.duration_since(measured),
     }
 }
 

@@ -7,11 +7,10 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use actor_wire::{Instant, after, now};
 
-use super::hooks::within_limit;
 use crate::{
     ActorIdentity, ActorSystem, AnyLocal,
     context::cancel::Latch,
-    scheduler::{pool::RunOnce, round::submit_elsewhere},
+    scheduler::{deadline::within_limit, pool::RunOnce, round::submit_elsewhere},
 };
 
 /// To which depth a drain follows any work. Without a limit, it would never end while actors keep each other busy, or tasks keep

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{OnDrop, after, drop_safely, now_or_never};
+use actor_wire::{OnDrop, drop_safely, now_or_never};
 use tokio::sync::watch;
 
 use super::{context::panicked_in, tasks::contained};
@@ -20,7 +20,7 @@ use crate::{
     Settings, Terminated, catch_panic,
     cell::{ActorCell, ActorType, CellState, Job, access::TypedActor, enqueue::Stop, named::WeakNamed},
     context::frame::{MethodFrame, within},
-    scheduler::{deadline::Expiry, next_task::begin_long_method},
+    scheduler::{deadline::within_limit, next_task::begin_long_method},
     system::abilities,
 };
 
@@ -315,22 +315,4 @@ pub(crate) fn unattended<A: DistributedActor>(
         let (actor, context) = TypedActor::<A>::open(actor);
         begin(actor, context)
     })
-}
-
-/// Returns the output of `future`, if it ends within this time.
-pub(crate) async fn within_limit<S: ActorSystem, T>(
-    system: &S,
-    limit: Duration,
-    future: impl Future<Output = T>,
-) -> Option<T> {
-    let mut future = pin!(future);
-    let deadline = after(limit);
-    let mut expiry = Expiry::Unset;
-    poll_fn(|cx| {
-        if let Poll::Ready(output) = future.as_mut().poll(cx) {
-            return Poll::Ready(Some(output));
-        }
-        expiry.poll(system, deadline, cx).map(|()| None)
-    })
-    .await
 }

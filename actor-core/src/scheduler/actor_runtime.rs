@@ -1,6 +1,6 @@
 //! The runtimes on which actors were spawned, for systems that do not keep one themselves.
 //!
-//! The default of [`ActorSystem::execute`] uses the current runtime, and a plain thread has none. So each actor remembers the
+//! The default of [`ActorSystem::execute`](crate::ActorSystem::execute) uses the current runtime, and a plain thread has none. So each actor remembers the
 //! runtime that has spawned it, and enters that before it starts a task.
 //!
 //! All systems with the defaults share one `Settings`, so the core cannot keep their state there. A node has its
@@ -25,10 +25,11 @@ use actor_wire::{
     runtime::{EnterGuard, Handle, IN_PAGE, workers_of},
 };
 
+use super::{executor::Executor, pool::ReadyPool, round::run_work_of};
+use crate::BoxFuture;
+
 #[cfg(not(target_family = "wasm"))]
 use super::watchdog::{self, Finding, Watched};
-use super::{pool::ReadyPool, round::run_work_of};
-use crate::{ActorSystem, BoxFuture};
 
 /// The runtimes that have not ended.
 static RUNTIMES: Mutex<Vec<Arc<ActorRuntime>>> = Mutex::new(Vec::new());
@@ -58,8 +59,8 @@ type HandOn = dyn Fn(&Arc<ReadyPool>) + Send + Sync;
 impl ActorRuntime {
     /// Returns the runtime for an actor or a reference that `system` makes now. `None` for a node, which has its own.
     #[inline(always)]
-    pub(crate) fn of(system: &impl ActorSystem) -> Option<Arc<Self>> {
-        if system.internals().is_some() { None } else { Self::current() }
+    pub(crate) fn of(system: &impl Executor) -> Option<Arc<Self>> {
+        if system.keeps_runtime() { None } else { Self::current() }
     }
 
     /// Returns the current runtime. `None` in a web page, whose one runtime is always current.
@@ -120,7 +121,7 @@ impl ActorRuntime {
     ///
     /// The timers, sockets and tasks that the code creates would end with the other runtime. A system with a pool of its own
     /// keeps its code on the runtime of that pool already.
-    pub(crate) fn is_elsewhere(&self, system: &impl ActorSystem) -> bool {
+    pub(crate) fn is_elsewhere(&self, system: &impl Executor) -> bool {
         system.settings().pool.is_none()
             && self.has_workers()
             && !self.has_ended.load(Relaxed)
@@ -192,7 +193,7 @@ pub(super) struct RoundWatch {
 impl RoundWatch {
     /// Returns `None` for a node, which shows its rounds itself, and if no other thread could take the round's work.
     #[inline(always)]
-    pub(super) fn of(system: &impl ActorSystem, pool: &Arc<ReadyPool>) -> Option<Self> {
+    pub(super) fn of(system: &impl Executor, pool: &Arc<ReadyPool>) -> Option<Self> {
         let runtime = ActorRuntime::of(system).filter(|runtime| runtime.has_workers())?;
         let system = system.unguarded();
         let hand_on = Box::new(move |pool: &Arc<ReadyPool>| run_work_of(pool, &system));

@@ -1,14 +1,18 @@
 //! Waiting for a deadline.
 
 use std::{
+    future::poll_fn,
+    pin::pin,
     sync::{Arc, Mutex},
     task::{Context, Poll, Waker, ready},
+    time::Duration,
 };
 
-use actor_wire::{Instant, lock, now, wake};
+use actor_wire::{Instant, after, lock, now, wake};
 
+use super::executor::Executor;
 use crate::{
-    ActorSystem, BoxFuture,
+    BoxFuture,
     scheduler::{budget::poll_without_budget, tick::Listed},
 };
 
@@ -36,7 +40,7 @@ impl Expiry {
     /// Lists `entry`, which has the waker of the future, for the next tick, if that is early enough. Otherwise sets a
     /// timer, and returns `false`.
     #[inline]
-    pub(crate) fn list(&mut self, system: &impl ActorSystem, deadline: Instant, entry: Arc<dyn Listed>) -> bool {
+    pub(crate) fn list(&mut self, system: &impl Executor, deadline: Instant, entry: Arc<dyn Listed>) -> bool {
         let pool = system.settings().pool.as_ref();
         let is_listed = pool.is_some_and(|pool| pool.ticker.list(system, Some(deadline), entry));
         *self = if is_listed { Self::ListedElsewhere } else { Self::Timer(system.sleep_until(deadline)) };
@@ -44,7 +48,7 @@ impl Expiry {
     }
 
     /// Waits until `deadline`.
-    pub(crate) fn poll(&mut self, system: &impl ActorSystem, deadline: Instant, cx: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll(&mut self, system: &impl Executor, deadline: Instant, cx: &mut Context<'_>) -> Poll<()> {
         // Each arm returns, or leaves a timer in `self`, which is polled below.
         match self {
             // A method in a round is polled without a waker. It gets one if it waits, but not if it only yields.
@@ -105,4 +109,22 @@ impl Listed for Mutex<Option<Waker>> {
         let waker = lock(self).take();
         wake(waker);
     }
+}
+
+/// Returns the output of `future`, if it ends within this time.
+pub(crate) async fn within_limit<S: Executor, T>(
+    system: &S,
+    limit: Duration,
+    future: impl Future<Output = T>,
+) -> Option<T> {
+    let mut future = pin!(future);
+    let deadline = after(limit);
+    let mut expiry = Expiry::Unset;
+    poll_fn(|cx| {
+        if let Poll::Ready(output) = future.as_mut().poll(cx) {
+            return Poll::Ready(Some(output));
+        }
+        expiry.poll(system, deadline, cx).map(|()| None)
+    })
+    .await
 }

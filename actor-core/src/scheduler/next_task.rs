@@ -21,8 +21,8 @@ use actor_wire::{
     runtime::{self, Handle, IN_PAGE, try_id, workers, workers_of},
 };
 
-use super::coarse_clock::wake_watchdog;
-use crate::{ActorSystem, Settings};
+use super::{coarse_clock::wake_watchdog, executor::Executor};
+use crate::Settings;
 
 thread_local! {
     static THREAD: ThreadTasks = ThreadTasks::new();
@@ -231,7 +231,7 @@ pub(crate) fn note_task(task: Weak<dyn SpawnedTask>) {
 }
 
 /// Lets other threads run the tasks that are stranded on this one, because a method that may take long is about to run.
-pub(crate) fn release_stranded(system: &impl ActorSystem) {
+pub(crate) fn release_stranded(system: &impl Executor) {
     if has_other_workers(system.settings()) {
         if wake_stranded() {
             free_next_task(system);
@@ -242,7 +242,7 @@ pub(crate) fn release_stranded(system: &impl ActorSystem) {
 }
 
 /// Releases the stranded tasks, and has another thread wait for sockets and timers while this one is busy.
-pub(crate) fn free_thread(system: &impl ActorSystem) {
+pub(crate) fn free_thread(system: &impl Executor) {
     if has_other_workers(system.settings()) {
         wake_stranded();
         // tokio wakes another thread when a task moves to the shared queue. The first empty task does so, even if none was ready.
@@ -259,7 +259,7 @@ fn wake_stranded() -> bool {
 }
 
 /// Lets other threads have the task that tokio would run next on this thread. An empty task takes its place.
-pub(crate) fn free_next_task(system: &impl ActorSystem) {
+pub(crate) fn free_next_task(system: &impl Executor) {
     drop(system.execute(Box::pin(empty_task())));
 }
 

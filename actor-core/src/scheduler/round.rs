@@ -31,13 +31,14 @@ use super::{
     abandon::abandon,
     actor_runtime::RoundWatch,
     budget::has_budget_remaining,
+    executor::Executor,
     inline::begin_to_run,
     next_task::{HeldWakes, free_next_task, note_possible_wake, wake_later},
     pool::{PoolState, Queue, Ready, ReadyPool, RoundsLook, current_runtime, join, report_if_idle},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
 };
-use crate::{ActorSystem, Settings, context::frame::as_method};
+use crate::{Settings, context::frame::as_method};
 
 /// Waiting work that takes longer than this is worth another thread, in nanoseconds.
 const BACKLOG_MAX: u32 = 50_000;
@@ -63,7 +64,7 @@ thread_local! {
 
 /// Runs `ready` soon. If this thread runs a round of the same system, `ready` joins its queue.
 #[inline]
-pub(crate) fn submit<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
+pub(crate) fn submit<S: Executor>(system: &S, ready: Box<dyn Ready>) {
     let left = if is_here(system) { submit_here(ready) } else { Some(ready) };
     if let Some(ready) = left {
         submit_elsewhere(system, ready);
@@ -80,13 +81,13 @@ fn submit_here(ready: Box<dyn Ready>) -> Option<Box<dyn Ready>> {
 
 /// Returns `true` if what is submitted now joins the queue of this thread.
 #[inline]
-pub(crate) fn is_here<S: ActorSystem>(system: &S) -> bool {
+pub(crate) fn is_here<S: Executor>(system: &S) -> bool {
     OF.get() == key(system.settings())
 }
 
 /// Runs `ready` soon, in a round of the system's pool, or of the current runtime.
 #[inline(never)]
-pub(crate) fn submit_elsewhere<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
+pub(crate) fn submit_elsewhere<S: Executor>(system: &S, ready: Box<dyn Ready>) {
     pool_of(system).add(system, |shared| shared.ready.push_back(ready));
 }
 
@@ -98,13 +99,13 @@ pub fn look_at_rounds(settings: &Settings) -> RoundsLook {
 
 /// Begins another round if actors wait for one. The round that was to run them may be on a thread that is blocked.
 #[doc(hidden)]
-pub fn run_ready_actors<S: ActorSystem>(system: &S) {
+pub fn run_ready_actors<S: Executor>(system: &S) {
     if let Some(pool) = &system.settings().pool {
         run_work_of(pool, system);
     }
 }
 
-pub(super) fn run_work_of<S: ActorSystem>(pool: &Arc<ReadyPool>, system: &S) {
+pub(super) fn run_work_of<S: Executor>(pool: &Arc<ReadyPool>, system: &S) {
     pool.add(system, |shared| {
         shared.clear_shelves();
         // The round that is coming may be stuck on the blocked thread. Forget it, so that `add` spawns another one.
@@ -168,7 +169,7 @@ fn with_queue(settings: &Settings, pool: &ReadyPool, ready: &mut Queue, run: &mu
 
 /// Calls `run`, which polls an actor's main task (`lifecycle/main_task.rs`). Actors that become ready meanwhile run in a
 /// round afterwards.
-pub(crate) fn poll_collecting_ready<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
+pub(crate) fn poll_collecting_ready<S: Executor>(system: &S, run: &mut dyn FnMut()) {
     let pool = pool_of(system);
     let mut ready = Queue::new();
     with_queue(system.settings(), &pool, &mut ready, run);
@@ -184,7 +185,7 @@ fn key(settings: &Settings) -> usize {
 }
 
 /// Returns the system's own pool, or else the pool that this thread used last, or a new one.
-fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<ReadyPool>> {
+fn pool_of<S: Executor>(system: &S) -> Cow<'_, Arc<ReadyPool>> {
     if let Some(pool) = &system.settings().pool {
         return Cow::Borrowed(pool);
     }
@@ -201,7 +202,7 @@ fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<ReadyPool>> {
 
 impl ReadyPool {
     /// Lets `add` append to the queue, and makes sure that a round looks there.
-    fn add<S: ActorSystem>(self: &Arc<Self>, system: &S, add: impl FnOnce(&mut PoolState)) {
+    fn add<S: Executor>(self: &Arc<Self>, system: &S, add: impl FnOnce(&mut PoolState)) {
         let (is_coming, waiting) = {
             let mut shared = self.lock();
             add(&mut shared);
@@ -229,7 +230,7 @@ impl ReadyPool {
 }
 
 /// The task that runs ready work, and the work that becomes ready by that.
-struct Round<S: ActorSystem> {
+struct Round<S: Executor> {
     system: S,
     pool: Arc<ReadyPool>,
     /// The ready work, while the round is not being polled.
@@ -246,9 +247,9 @@ enum RoundStage {
 }
 
 /// Nothing in it is structurally pinned.
-impl<S: ActorSystem> Unpin for Round<S> {}
+impl<S: Executor> Unpin for Round<S> {}
 
-impl<S: ActorSystem> Future for Round<S> {
+impl<S: Executor> Future for Round<S> {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
@@ -280,7 +281,7 @@ impl<S: ActorSystem> Future for Round<S> {
     }
 }
 
-impl<S: ActorSystem> Round<S> {
+impl<S: Executor> Round<S> {
     /// Runs ready work. Returns `true` if nothing is left for this round.
     fn run(&self) -> bool {
         keep_order();
@@ -361,7 +362,7 @@ impl<S: ActorSystem> Round<S> {
     }
 }
 
-impl<S: ActorSystem> Drop for Round<S> {
+impl<S: Executor> Drop for Round<S> {
     /// Abandons the remaining work. There is some only if the runtime was shut down.
     fn drop(&mut self) {
         let mut ready = mem::take(&mut self.ready);

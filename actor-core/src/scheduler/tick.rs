@@ -11,8 +11,8 @@ use std::{
 
 use actor_wire::{Instant, OnDrop, after, lock, runtime::workers};
 
-use super::next_task::free_next_task;
-use crate::{ActorSystem, Settings};
+use super::{executor::Executor, next_task::free_next_task};
+use crate::Settings;
 
 /// The longest time until the next tick. Most waits for a database, a channel or another actor are shorter.
 pub(crate) const TICK: Duration = Duration::from_millis(20);
@@ -42,7 +42,7 @@ impl Ticker {
     /// Lists `entry` for the next tick. Without a runtime, it ticks at once.
     ///
     /// Returns `false`, and lists nothing, unless that tick comes before `deadline`.
-    pub(crate) fn list(&self, system: &impl ActorSystem, deadline: Option<Instant>, entry: Arc<dyn Listed>) -> bool {
+    pub(crate) fn list(&self, system: &impl Executor, deadline: Option<Instant>, entry: Arc<dyn Listed>) -> bool {
         let mut entries = lock(&self.0);
         // Most calls find the list in use, and need not read the clock.
         let due = entries.due.unwrap_or_else(|| after(TICK));
@@ -62,7 +62,7 @@ impl Ticker {
     ///
     /// No lock may be held here, because a runtime that has ended drops the task at once, which ticks.
     #[cold]
-    fn start_timer(&self, system: &impl ActorSystem, at: Instant) {
+    fn start_timer(&self, system: &impl Executor, at: Instant) {
         let timer = system.sleep_until(at);
         let entries = self.0.clone();
         let ticks = OnDrop(move || tick(&entries));

@@ -16,6 +16,7 @@ pub(crate) mod encoding;
 mod entry;
 pub(crate) mod error_form;
 pub(crate) mod error_rules;
+mod executor;
 mod handles;
 pub(crate) mod instance;
 pub(crate) mod internals;

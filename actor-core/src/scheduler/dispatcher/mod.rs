@@ -26,13 +26,14 @@ use tokio::sync::oneshot;
 use super::{
     abandon::abandon,
     budget::has_budget_remaining,
+    executor::Executor,
     future_set::FutureSet,
     inline::begin_to_run,
     pool::{Ready, ReadyPool},
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
 };
 use crate::{
-    ActorSystem, BoxFuture, CancelToken, SystemError,
+    BoxFuture, CancelToken, SystemError,
     context::{cancel::CancelOnDrop, frame::as_method},
     wake_later,
 };
@@ -137,7 +138,7 @@ impl Dispatcher {
     /// dropped.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
-        system: &impl ActorSystem,
+        system: &impl Executor,
         future: BoxFuture<'static, T>,
     ) -> Result<T, SystemError> {
         let (sender, output) = oneshot::channel();
@@ -168,13 +169,13 @@ impl Dispatcher {
     }
 
     /// Has the strand poll `task`. The task is dropped if there is no strand to poll it.
-    pub(crate) fn execute(&self, system: &impl ActorSystem, task: BoxFuture<'static, ()>) {
+    pub(crate) fn execute(&self, system: &impl Executor, task: BoxFuture<'static, ()>) {
         self.add(system, StrandWork::Future(task));
     }
 
     /// Has the strand run `ready`.
     #[inline]
-    pub(crate) fn submit(&self, system: &impl ActorSystem, ready: Box<dyn Ready>) {
+    pub(crate) fn submit(&self, system: &impl Executor, ready: Box<dyn Ready>) {
         // The first actor that the running one makes ready skips the queue and its lock: see `run_chain`.
         if TAKES_NEXT.get() == self.0.shared.address() {
             TAKES_NEXT.replace(0);
@@ -185,7 +186,7 @@ impl Dispatcher {
     }
 
     /// Queues work, and wakes the strand or starts one.
-    fn add(&self, system: &impl ActorSystem, task: StrandWork) {
+    fn add(&self, system: &impl Executor, task: StrandWork) {
         let shared = &self.0.shared;
         // A strand is started on demand, except on a dedicated thread, whose one strand is created with it.
         let (driver, waker) = {
