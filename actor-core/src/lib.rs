@@ -33,7 +33,7 @@ pub use self::{
         forward::{AnyRef, Forward, MethodList},
         group::{Group, broadcast},
         has_budget,
-        reference::{ActorRef, Termination, WeakRef},
+        reference::{ActorRef, WeakRef},
         remote_call::{CallHeader, IncomingCall, RemoteCall},
         repeat::ExactlyOnce,
     },
@@ -93,6 +93,7 @@ pub use self::{
         method::{CallResult, DeclaredOf, Method, Returned, ThrownOf, ValueOf},
         presence::Presence,
         protocol::{Protocol, ProtocolContext},
+        termination::Termination,
     },
 };
 #[doc(hidden)]
@@ -101,7 +102,6 @@ pub use self::{
     cell::{
         mailbox::KEPT_LENGTH_MAX,
         overload::{OverloadedActor, overloaded_actors},
-        stopping::StopTime,
     },
     context::{
         frame::in_method,
@@ -131,7 +131,7 @@ pub use self::{
         any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
         dead_letter_log::DeadLetterLog,
         instance::find_instance_method,
-        internals::Internals,
+        internals::{Internals, StopTime},
         kind::{former_kind_of, kind_of},
     },
     tidy_list::push_and_tidy,
@@ -207,8 +207,11 @@ pub mod __macro {
         Constructed, Constructor, ConstructorEntry, Context, DeclaredOf, Delegated, DistributedActor, Entry,
         ExitReason, Forward, IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard, Proxy, Reply,
         RequirementOf, Returned, Spawn, SystemError, Target, Terminated,
-        call::extension::{
-            Extended, Extension, ExtensionLength, Joined, NoExtension, NoOwnImpl, OwnImplInfo, assert_extends,
+        call::{
+            extension::{
+                Extended, Extension, ExtensionLength, Joined, NoExtension, NoOwnImpl, OwnImplInfo, assert_extends,
+            },
+            reference::Reference,
         },
         cell::{
             Downcast,
@@ -224,7 +227,7 @@ pub mod __macro {
         lifecycle::{
             construct::RegisteredConstructor,
             hooks::{ReminderHandler, StartOutcome, TerminationHandler},
-            interface::{Interface, InterfaceOf, MaybeStored, NotStored, StoredType},
+            interface::{Interface, InterfaceOf},
         },
         system::{
             FindProtocols, LendOf, Message, Open,
@@ -238,7 +241,7 @@ pub mod __macro {
                 BareActor, Flag, Mark, Marked, NotMarked, Numbered, NumberedExtension, NumberedOwnImpl, NumberedPart,
                 OwnImpl, Select,
             },
-            bounds::{HidesUnit, Implies, ImpliesCodec, Keeps, NamesType, OrUnit, Reference, Serde, same_type},
+            bounds::{HidesUnit, Implies, ImpliesCodec, Keeps, NamesType, OrUnit, Serde, same_type},
             chain::{
                 Chain, ContextKind, Failed, KindOf, Names, NoParts, OnActor, OnObject, Part, Parts, Slot, Supertrait,
                 View, Viewed,
@@ -247,6 +250,7 @@ pub mod __macro {
             error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
             error_rules::{ErrorTraits, NoTrait, default_code, first_function},
             instance::{Instance, instance},
+            kind::{MaybeStored, NotStored, StoredType},
             local_method::{LocalArguments, LocalReply, LocalValue},
             method::{Resumed, Unopened, lend},
             methods_of,

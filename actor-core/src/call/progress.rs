@@ -8,12 +8,7 @@ use std::{
 use actor_wire::system_error;
 use tracing::Span;
 
-use super::{
-    CallOptions, CallStage,
-    overdue::limit_call,
-    polling::PollingCall,
-    queued::{PendingReply, QueuedCall},
-};
+use super::{CallOptions, CallStage, overdue::limit_call, polling::PollingCall, queued::QueuedCall};
 use crate::{
     ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, OwnError, SystemError, SystemFailure,
     call::remote_wait::keep_wait,
@@ -23,6 +18,7 @@ use crate::{
         direct::{Begun, InPlace, Recipient},
         enqueue::{EnqueueMode, Tried},
         parts::CallParts,
+        pending_reply::PendingReply,
         result_to::Receiver,
     },
     context::{

@@ -7,26 +7,24 @@ use std::{
     mem,
     pin::Pin,
     sync::{Arc, Weak},
-    task::{Context, Poll, Waker, ready},
+    task::{Context, Poll, ready},
 };
 
 use actor_wire::runtime::PanicWatch;
 
 use crate::{
-    ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
+    ActorSystem, CallError, MethodInfo, Never, Outcome, SystemError,
     cell::{
         ActorCell, Ticket,
-        parts::CallParts,
-        reply_cell::{CountLate, ReplyCell, ReplyReceiver, Waited},
-        result_to::{Receiver, ResultCell},
+        pending_reply::PendingReply,
+        reply_cell::{CountLate, Waited},
+        result_to::ResultCell,
     },
     context::{
-        header::Header,
-        method_ending::MethodEnding,
         wait_recording::record_wait,
         waits::{Turn, Wait, WaitFor, Waits},
     },
-    scheduler::{deadline::Expiry, tick::Listed},
+    scheduler::deadline::Expiry,
     system::any_result::{AnyResult, AwaitedResult},
 };
 
@@ -48,62 +46,6 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     has_waker: bool,
     /// `true` once the result was taken.
     is_over: bool,
-}
-
-/// The cell in which a queued call gets its result, and what its caller needs to give up.
-pub(crate) struct PendingReply<S: ActorSystem> {
-    cell: Arc<ResultCell<S>>,
-    method: &'static MethodInfo,
-    /// The times of the call. Once its deadline has passed, the overtime takes its place.
-    times: Header,
-    /// Tells the method that its caller has given up.
-    cancel: Option<CancelToken>,
-}
-
-impl<S: ActorSystem> PendingReply<S> {
-    /// Returns the caller's side of a call, and the job's side. That has no span yet.
-    ///
-    /// The reply wakes `caller`, even if that has not polled for it.
-    #[inline]
-    pub(crate) fn new(
-        actor: &ActorCell<S>,
-        header: Header,
-        method: &'static MethodInfo,
-        delegates: bool,
-        caller: Option<Waker>,
-    ) -> (Self, Box<CallParts>) {
-        let cell = Arc::new(ReplyCell::waking(caller));
-        let cancel = cancel_token(actor, &header, method, delegates);
-        let reply = Self { cell: cell.clone(), method, times: header.times(), cancel: cancel.clone() };
-        let may_be_shed = !method.is_urgent() && !header.is_live();
-        (
-            reply,
-            Box::new(CallParts {
-                answer: Some(cell),
-                header,
-                cancel,
-                is_local: true,
-                may_be_shed,
-                ..CallParts::default()
-            }),
-        )
-    }
-
-    /// Returns where the result of a job goes that waits for its turn.
-    pub(super) fn receiver(&self) -> Receiver<S> {
-        Receiver::Caller(self.cell.clone())
-    }
-
-    /// Returns where the result of a method goes that has begun.
-    pub(crate) fn of_begun_method(&self) -> Receiver<S> {
-        self.cell.begin();
-        self.receiver()
-    }
-
-    /// Returns what wakes the caller at the tick, so that it watches its deadline.
-    pub(crate) fn listed(&self) -> Arc<dyn Listed> {
-        self.cell.clone()
-    }
 }
 
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
@@ -282,22 +224,6 @@ impl<S: ActorSystem> Turn for QueuedTurn<S> {
             callee.refuse(job, callee.stopped());
         }
     }
-}
-
-/// Returns a token for a local call, if the method has to learn that its caller has given up.
-///
-/// That is so if giving up may cancel the method or its delegated reply. It is also so if the method may call back: that is no
-/// deadlock once the caller no longer waits.
-#[inline]
-fn cancel_token<S: ActorSystem>(
-    actor: &ActorCell<S>,
-    header: &Header,
-    method: &MethodInfo,
-    delegates: bool,
-) -> Option<CancelToken> {
-    let may_call_back = header.parent.is_some() && (method.is_async() || method.uses_context());
-    let may_be_cut = || method.is_async() && actor.ending_of(method) == MethodEnding::Cancellable;
-    if delegates || may_call_back || may_be_cut() { Some(CancelToken::new()) } else { None }
 }
 
 /// Returns a function that counts a reply which comes when its caller has gone, and logs a fault that would be lost with it.

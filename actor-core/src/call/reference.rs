@@ -3,23 +3,24 @@
 use std::{
     cmp::Ordering,
     fmt,
-    future::poll_fn,
     hash::{Hash, Hasher},
     marker::PhantomData,
     ops::Deref,
-    pin::Pin,
     sync::Arc,
-    task::{Context as TaskContext, Poll},
 };
 
 use actor_wire::{forms, lock, now_or_never, runtime::coop::unconstrained};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, ser::Error as _};
 
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold,
-    IdOf, Local, NodeId, Protocol, ProtocolContext, Proxy, StopTime, SystemError, Target, Terminated, Trial, WeakLocal,
-    cell::{Counted, end_listeners::Ended},
-    system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf, target::ReferenceOptions},
+    ActorSystem, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold, IdOf, Local, NodeId,
+    Protocol, ProtocolContext, Proxy, StopTime, SystemError, Target, Terminated, Trial, WeakLocal,
+    system::{
+        RemoteNotes, TargetPlace, internals,
+        protocol::SupertraitOf,
+        target::ReferenceOptions,
+        termination::{Ended, Termination, stop_remote, watched},
+    },
 };
 
 const UNREACHABLE: &str = "a reference to a standalone actor cannot be sent or stored, because no node serves that actor; \
@@ -255,25 +256,6 @@ fn is_guarded<A: ?Sized + Callable>(actor: &ActorRef<A>) -> bool {
         && actor.system().internals().is_some_and(|node| node.serves(actor.id()))
 }
 
-/// Asks a remote actor to stop at this time.
-pub(crate) fn stop_remote<A: ?Sized + Callable>(target: &Target<A>, time: StopTime) -> Termination {
-    if internals::is_entity(target.system(), target.id()) {
-        return Termination::of_unloading(abilities::request_stop(target.system(), target.id(), time));
-    }
-    // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
-    let ended = watched(target);
-    ended.unless_refused(abilities::request_stop(target.system(), target.id(), time))
-}
-
-/// Watches a remote actor from now on. Polls the future once, because a system begins to watch at the first poll.
-fn watched<A: ?Sized + Callable>(target: &Target<A>) -> Termination {
-    let mut ended = target.system().remote_terminated(target.id());
-    match now_or_never(ended.as_mut()) {
-        Some(how) => Termination { ended: Ended::Known(how) },
-        None => Termination { ended: Ended::Waiting(ended) },
-    }
-}
-
 /// For implementers of actor systems.
 impl<A: ?Sized + Callable> From<Local<A>> for ActorRef<A> {
     fn from(local: Local<A>) -> Self {
@@ -465,71 +447,34 @@ impl<A: ?Sized + Callable> fmt::Debug for WeakRef<A> {
     }
 }
 
-/// A future that completes when an actor has ended.
-///
-/// It does not keep the actor alive. Dropping it changes nothing.
-///
-#[doc = include_str!("../examples/terminated.md")]
-pub struct Termination {
-    ended: Ended<BoxFuture<'static, Terminated>>,
+/// An [`ActorRef`] to any actor or protocol.
+pub trait Reference {
+    /// The actor system.
+    type __System: ActorSystem;
+    /// The actor or the protocol.
+    type __Actor: ?Sized + Callable<System = Self::__System>;
+
+    /// Returns the actor that the reference calls.
+    fn __target(this: &Self) -> &Target<Self::__Actor>;
 }
 
-impl Termination {
-    /// Returns the result of a request to stop an actor of this system.
-    pub(crate) fn after_stop<S: ActorSystem>(cell: &Counted<S>) -> Self {
-        let is_entity = cell.owner().is_some_and(|owner| owner.presence().is_some());
-        if !is_entity {
-            return Self { ended: Ended::Waiting(cell.ended()) };
-        }
-        let entity = AnyLocal(cell.clone());
-        Self::of_unloading(Box::pin(async move {
-            entity.unloaded().await;
-            Ok(())
-        }))
-    }
+/// rustc forgets all lifetimes when it checks that a future is `Send`, also the `'static` of a protocol's context. So `C` is free.
+impl<A: ?Sized + Callable, C: ?Sized> Reference for ActorRef<A, C> {
+    type __System = A::System;
+    type __Actor = A;
 
-    /// Returns the result of a request to stop an entity, which has no end to watch.
-    fn of_unloading(request: abilities::StopRequest) -> Self {
-        let unloaded = async move {
-            match request.await {
-                Ok(()) => Terminated::Stopped,
-                Err(error) => abilities::not_stopped(error).unwrap_or(Terminated::NoSuchActor),
-            }
-        };
-        Self { ended: Ended::Waiting(Box::pin(unloaded)) }
-    }
-
-    /// Returns a future that also completes if the request to stop fails, because the actor may then never end.
-    fn unless_refused(mut self, request: abilities::StopRequest) -> Self {
-        let mut request = Some(request);
-        let either = poll_fn(move |cx| {
-            let ended = Pin::new(&mut self).poll(cx);
-            // If the system cannot watch, the failure of the request is the better report, so look at that first.
-            if matches!(&ended, Poll::Ready(how) if !abilities::is_unwatched(how)) {
-                return ended;
-            }
-            let Some(unanswered) = &mut request else { return ended };
-            let Poll::Ready(answer) = unanswered.as_mut().poll(cx) else { return ended };
-            request = None;
-            match answer.err().and_then(abilities::not_stopped) {
-                Some(refusal) => Poll::Ready(refusal),
-                None => ended,
-            }
-        });
-        Self { ended: Ended::Waiting(Box::pin(either)) }
+    #[inline]
+    fn __target(this: &Self) -> &Target<A> {
+        this.target()
     }
 }
 
-impl Future for Termination {
-    type Output = Terminated;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Terminated> {
-        Pin::new(&mut self.ended).poll(cx)
-    }
-}
-
-impl fmt::Debug for Termination {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Termination")
+impl<A: ?Sized + Callable> ActorRef<A> {
+    /// Asks the actor to stop at this time. Another system than a node always lets a remote actor run its queue.
+    #[doc(hidden)]
+    pub fn __stop_at(this: &Self, time: StopTime) -> Termination {
+        let Some(local) = this.target().as_local() else { return stop_remote(this.target(), time) };
+        local.0.stop_at(time);
+        Termination::after_stop(&local.0)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use crate::{ActorRef, ActorSystem, Callable, cell::ActorCell};
+use crate::{ActorRef, Callable};
 
 /// The joins of one group that an actor has got while its start hook ran.
 ///
@@ -58,19 +58,5 @@ impl StartJoins {
             self.life = life;
             self.inherited += mem::take(&mut self.own);
         }
-    }
-}
-
-impl<S: ActorSystem> ActorCell<S> {
-    /// Records whether the start hook of the present state is running. Only an actor that may be restarted keeps track.
-    pub(crate) fn set_starting(&self, is_starting: bool) {
-        if self.may_return() {
-            self.listeners().link_state().is_starting = is_starting;
-        }
-    }
-
-    fn starting_life(&self) -> Option<u64> {
-        let link_state = self.listeners.get()?.link_state();
-        if link_state.is_starting { Some(link_state.life) } else { None }
     }
 }

@@ -25,8 +25,8 @@ use super::{
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError, Terminated, catch_panic,
+    cell::stop_hook::StopHookRun,
     context::frame::MethodKind,
-    lifecycle::hooks::StopHookRun,
     scheduler::{
         estimate::{Estimate, RunMode, is_sample},
         next_task::{begin_long_method, free_thread, has_other_workers, has_workers, release_stranded},

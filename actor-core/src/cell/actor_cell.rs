@@ -18,6 +18,7 @@ use super::{
     plain_ends::PlainEnd,
     references::References,
     resigned::resign,
+    stop_hook::stop_anyway,
     task::{ActorTask, Rest},
 };
 use crate::{
@@ -25,18 +26,16 @@ use crate::{
     cell::{
         end_listeners::{EndListeners, LinkTable},
         enqueue::Stop,
+        link_kind::ActorEnd,
+        options::CellOptions,
         parts::Purpose,
+        stop_hook::StopHookRun,
     },
     context::{
         frame::PanicText,
         method_ending::MethodEnding,
         wait_recording::record_wait,
         waits::{WaitFor, Waits},
-    },
-    lifecycle::{
-        hooks::{self, StopHookRun},
-        link::ActorEnd,
-        options::CellOptions,
     },
     scheduler::{
         abandon::DropInLoop, actor_runtime::ActorRuntime, delegations::Delegations, estimate::Estimates,
@@ -442,7 +441,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let owes_stop_hook =
             self.actor_type.stops_always && state.as_ref().is_some_and(|state| !state.shared().has_run_stop_hook());
         if owes_stop_hook && let Some(state) = state.take() {
-            return hooks::stop_anyway(self.arc(), state, how);
+            return stop_anyway(self.arc(), state, how);
         }
         self.mailbox.method_has_ended();
         let own_reason = state.as_ref().and_then(|state| state.exit_reason());

@@ -14,10 +14,10 @@ use crate::{
     ResultHandler, SystemError, Terminated, WeakAnyLocal,
     cell::{
         ActorCell, Counted, Job,
-        end_listeners::Ended,
         enqueue::{EnqueueMode, Stop, WhenFull},
     },
     context::cancel::QueuesCalls,
+    system::termination::Ended,
 };
 
 impl<S: ActorSystem> AnyLocal<S> {

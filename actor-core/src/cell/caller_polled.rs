@@ -32,8 +32,7 @@ use super::{
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError,
-    call::queued::PendingReply,
-    cell::result_to::note_result,
+    cell::{pending_reply::PendingReply, result_to::note_result},
     context::frame::notice_yield,
     scheduler::tick::{Listed, TICK},
     system::{

@@ -12,13 +12,14 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{Instant, later, now, runtime::workers};
+use actor_wire::{Instant, later, lock, now, runtime::workers};
 
 use super::{ActorCell, CellCore, references::Fate, released::ReleasedEnds};
 use crate::{
     ActorSystem, AnyLocal,
     context::waits::{Changes, Reach, WaitFor, Waits},
     scheduler::deadline::within_limit,
+    system::SharedContext,
     yield_now,
 };
 
@@ -288,4 +289,17 @@ fn is_called_by<S: ActorSystem>(cell: &ActorCell<S>, actors: &Reach) -> bool {
         callers.extend(front.mailbox.callers());
     }
     callers.iter().any(|caller| caller.waiting_names().any(|name| actors.contains_name(&name)))
+}
+
+impl<S: ActorSystem> CellCore<S> {
+    /// Makes the children in this context known, so that a shutdown finds them while the actor's state is in use.
+    pub(crate) fn show_children(&self, context: &Arc<SharedContext<S>>) {
+        self.listeners().link_state().context = Arc::downgrade(context);
+    }
+
+    /// Returns the children of the actor's present state.
+    pub(crate) fn children(&self) -> Vec<AnyLocal<S>> {
+        let context = self.listeners.get().and_then(|listeners| listeners.link_state().context.upgrade());
+        context.map(|context| lock(&context.children).clone()).unwrap_or_default()
+    }
 }

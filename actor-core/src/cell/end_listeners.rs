@@ -2,9 +2,8 @@
 
 use std::{
     collections::BTreeMap,
-    pin::Pin,
     sync::{Arc, Mutex, MutexGuard, OnceLock, Weak, atomic::AtomicBool},
-    task::{Context, Poll, Waker, ready},
+    task::{Poll, Waker},
 };
 
 use actor_wire::{lock, wake};
@@ -12,9 +11,14 @@ use tokio::sync::SetOnce;
 
 use crate::{
     ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
-    cell::{ActorCell, caller_polled::CallerSlot, input_calls::InputCalls, overload::Overload},
+    cell::{
+        ActorCell,
+        caller_polled::CallerSlot,
+        input_calls::InputCalls,
+        link_kind::{ActorEnd, LinkKind},
+        overload::Overload,
+    },
     context::{cancel::CancelOnDrop, waits::Waits},
-    lifecycle::link::{ActorEnd, LinkKind},
     scheduler::delegations::Delegations,
     system::SharedContext,
 };
@@ -82,7 +86,7 @@ pub(crate) struct LinkEntry<S: ActorSystem> {
 
 /// Where a linked actor lives.
 #[derive(Clone)]
-pub(super) enum LinkedActor<S: ActorSystem> {
+pub(crate) enum LinkedActor<S: ActorSystem> {
     Here(WeakAnyLocal<S>),
     /// On another node, with the token of the task that waits for its end, and the handle that leads there.
     Elsewhere(CancelToken, S),
@@ -276,21 +280,16 @@ impl<S: ActorSystem> Default for LinkTable<S> {
     }
 }
 
-/// Waits for the end of an actor. May be polled again after that.
-pub(crate) enum Ended<F> {
-    Waiting(F),
-    Known(Terminated),
-}
+impl<S: ActorSystem> ActorCell<S> {
+    /// Records whether the start hook of the present state is running. Only an actor that may be restarted keeps track.
+    pub(crate) fn set_starting(&self, is_starting: bool) {
+        if self.may_return() {
+            self.listeners().link_state().is_starting = is_starting;
+        }
+    }
 
-impl<F: Future<Output = Terminated> + Unpin> Future for Ended<F> {
-    type Output = Terminated;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Terminated> {
-        let how = match &mut *self {
-            Self::Waiting(ended) => ready!(Pin::new(ended).poll(cx)),
-            Self::Known(how) => how.clone(),
-        };
-        *self = Self::Known(how.clone());
-        Poll::Ready(how)
+    pub(crate) fn starting_life(&self) -> Option<u64> {
+        let link_state = self.listeners.get()?.link_state();
+        if link_state.is_starting { Some(link_state.life) } else { None }
     }
 }

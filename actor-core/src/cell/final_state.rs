@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{CellCore, CellState, plain_ends::PlainEnd, resigned::resign};
-use crate::{ActorSystem, Ending, Terminated, lifecycle::link::ActorEnd};
+use crate::{ActorSystem, Ending, Terminated, cell::link_kind::ActorEnd};
 
 /// The rest of an actor without references. Dropping it completes the actor's end.
 pub(super) struct FinalState<S: ActorSystem> {

@@ -1,7 +1,11 @@
 //! What a panic means for an actor: it ends, unless it was spawned with `resume_after_panic`.
 
+use std::future::poll_fn;
+
+use actor_wire::drop_safely;
+
 use super::{ActorCell, CellState, JobEnd, running_job::RunningJob};
-use crate::{ActorSystem, Terminated, context::frame::PanicText};
+use crate::{ActorSystem, BoxFuture, Terminated, catch_panic, context::frame::PanicText};
 
 impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn resumes_after_panic(&self) -> bool {
@@ -39,4 +43,16 @@ impl<S: ActorSystem> CellState<S> {
             self.shared().panicked(job.frame.method, text);
         }
     }
+}
+
+/// Runs a user's task and drops it. Fails with the text of its panic.
+pub(crate) async fn contained<T>(mut task: BoxFuture<'_, T>) -> Result<T, Option<Box<str>>> {
+    let ran = poll_fn(|cx| catch_panic(|| task.as_mut().poll(cx))?.map(Ok)).await;
+    drop_safely(task);
+    ran
+}
+
+/// Runs a hook whose panic does not end its actor. The panic hook reports it.
+pub(crate) fn despite_panic(hook: BoxFuture<'_, ()>) -> BoxFuture<'_, ()> {
+    Box::pin(async move { drop(contained(hook).await) })
 }

@@ -11,12 +11,13 @@ use std::{
 
 use actor_wire::{OnDrop, after, decode_arguments, now, now_or_never};
 
-use super::{context::panicked_in, hooks, options::CellOptions, spawn::UnstartedActor};
+use super::{hooks, spawn::UnstartedActor};
 use crate::{
     ActorIdentity, ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, CancelToken, Constructor, Context,
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
     cell::{
+        options::CellOptions,
         parts::CallParts,
         peer_answer::PanicPolicy,
         running_job::{Interruption, RunningJob},
@@ -28,7 +29,7 @@ use crate::{
         inline::may_run_inline,
         next_task::free_thread,
     },
-    system::{constructor::constructor_types, spans::callee_span},
+    system::{constructor::constructor_types, context_state::panicked_in, spans::callee_span},
 };
 
 /// A constructor that an actor system finds by name and runs for a remote caller.

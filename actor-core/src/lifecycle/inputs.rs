@@ -14,7 +14,6 @@ use std::{
 use actor_wire::lock;
 use futures_core::Stream;
 
-use super::{context::StateMark, tasks::contained};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Local,
     Method, MethodInfo, Outcome, SystemError,
@@ -22,12 +21,13 @@ use crate::{
     cell::{
         ActorCell, CellCore, Job,
         enqueue::{EnqueueMode, WhenFull},
+        panics::contained,
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
     context::cancel::Latch,
-    system::instance::info_of,
+    system::{context_state::StateMark, instance::info_of},
 };
 
 const STOPPED: SystemError = SystemError::ActorStopped { outcome: Outcome::NotExecuted };

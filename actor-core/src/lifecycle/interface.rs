@@ -1,12 +1,10 @@
 //! What other versions of a program depend on: the methods of an actor or a protocol, and the state of an entity.
 
-use std::{any::TypeId, marker::PhantomData};
-
-use serde::{Serialize, de::DeserializeOwned};
+use std::any::TypeId;
 
 use crate::{
-    Codec, ConstructorEntry, Context, DistributedActor, MethodInfo, MethodList, MethodTypes, Postcard, ProtocolContext,
-    Schema, cell::implementation::remote_entries_of, kind_of,
+    ConstructorEntry, Context, DistributedActor, MethodInfo, MethodList, MethodTypes, ProtocolContext,
+    cell::implementation::remote_entries_of, system::kind::StoredType,
 };
 
 /// The interface of an actor or a protocol.
@@ -18,15 +16,6 @@ pub struct Interface {
     pub stored: Option<StoredType>,
     /// `true` for a generic actor whose impl does not show whether it can be an entity.
     pub may_hide_state: bool,
-}
-
-/// How an entity is stored.
-#[derive(Debug, Clone, Copy)]
-pub struct StoredType {
-    /// Returns the name under which it is stored.
-    pub kind: fn() -> &'static str,
-    /// Returns the structure of its state.
-    pub state: fn(with_defaults: bool) -> Schema,
 }
 
 /// Implemented by the context of `A`, which tells an actor from a protocol.
@@ -52,23 +41,3 @@ impl<P: ?Sized + MethodList> InterfaceOf<P> for ProtocolContext {
         Interface { methods, stored: None, may_hide_state: false }
     }
 }
-
-/// Tells whether the actor `A` has serde's traits, with [`NotStored`] in scope.
-///
-/// The inherent constant exists only if it has them, and takes precedence over the trait's.
-#[derive(Debug)]
-pub struct MaybeStored<A>(PhantomData<A>);
-
-impl<A: DistributedActor + Serialize + DeserializeOwned> MaybeStored<A> {
-    /// The actor can be an entity.
-    pub const STORED: Option<StoredType> =
-        Some(StoredType { kind: kind_of::<A>, state: <Postcard as Codec<A>>::schema });
-}
-
-/// See [`MaybeStored`].
-pub trait NotStored {
-    /// The actor cannot be an entity.
-    const STORED: Option<StoredType> = None;
-}
-
-impl<A> NotStored for MaybeStored<A> {}

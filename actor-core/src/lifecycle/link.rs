@@ -1,8 +1,14 @@
-//! The kinds of links between actors, and the signals that linked actors send each other.
+//! Links between actors, as their methods make them. `cell/links.rs` keeps them, and acts on their signals.
+
+use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Exit, ExitReason, Terminated};
+use crate::{
+    ActorRef, ActorSystem, Callable, Context, DistributedActor, Exit, ExitReason, TerminationHandler,
+    cell::{end_listeners::LinkedActor, link_kind::LinkKind},
+    system::internals,
+};
 
 /// A signal that an actor sends to a linked actor. To another node, it travels through
 /// [`ActorSystem::remote_link`](crate::ActorSystem::remote_link).
@@ -19,64 +25,88 @@ pub enum LinkSignal {
     Ended(ExitReason),
 }
 
-/// What the end of one of two linked actors means for the other.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct LinkKind {
-    /// `true` if the end of either actor affects the other one.
-    pub(crate) linked: bool,
-    /// `true` if the other actor is a client, which is stopped before this one.
-    pub(crate) client: bool,
-    /// `true` if the other actor is a server, which is stopped after this one.
-    pub(crate) server: bool,
-}
+impl<A: ?Sized + Callable> Context<A> {
+    /// Links this actor to another one, on any node. If one of them fails, the other one ends too.
+    ///
+    /// It ends with [`Exit::Linked`], whose cause is the exit reason of the first actor. An actor that has called
+    /// [`trap`](Self::trap) is notified instead. A normal end only removes the link. If `other` has ended already, all
+    /// this happens at once.
+    ///
+    /// A running method completes first, as with [`stop`](Self::stop). A link connects the current states of two
+    /// actors. A restart by a supervisor removes the link, and affects the other actor like any other end. A link keeps
+    /// neither actor alive. Linking twice has no further effect.
+    ///
+    /// A link to an entity that runs on another node cannot be made. It acts as if that entity had failed.
+    ///
+    #[doc = include_str!("../examples/link.md")]
+    pub fn link<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) {
+        self.link_to(other, LinkKind::LINKED);
+    }
 
-impl LinkKind {
-    pub(crate) const LINKED: Self = Self { linked: true, client: false, server: false };
-    pub(crate) const TO_CLIENT: Self = Self { linked: false, client: true, server: false };
-    pub(crate) const TO_SERVER: Self = Self { linked: false, client: false, server: true };
-
-    /// Returns the union of both kinds.
-    pub(crate) fn and(self, other: Self) -> Self {
-        Self {
-            linked: self.linked || other.linked,
-            client: self.client || other.client,
-            server: self.server || other.server,
+    /// Undoes [`link`](Self::link) and [`depend_on`](Self::depend_on). This actor is no longer notified of the other
+    /// actor's end, unless the notification is in its queue already.
+    ///
+    /// If the other actor is on another node and calls `link` at the same time, the two may disagree on whether they
+    /// are linked. The next `link` or `unlink` settles that.
+    pub fn unlink<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) {
+        if let Some(me) = self.me.0.upgrade() {
+            me.remove_link(other.id());
         }
     }
 
-    /// Returns what is left after an `unlink`. That clears `linked`, and the role that is set in `dependency`. A
-    /// dependency that the other actor has requested stays.
-    pub(crate) fn unlinked(self, dependency: Self) -> Self {
-        Self { linked: false, client: self.client && !dependency.client, server: self.server && !dependency.server }
+    /// Makes this actor a client of `server`, which may live on any node.
+    ///
+    /// A server that is asked to stop asks its clients to stop first. It serves them until the last one has ended, and
+    /// then stops. It waits for them as long as a method under `#[on_stop]` may take (10 s). The dependency lasts until
+    /// [`unlink`](Self::unlink), or until this actor ends or is restarted.
+    ///
+    /// A server that fails or is stopped at once does not wait for its clients. Add a [`link`](Self::link) if the
+    /// clients must be notified.
+    pub fn depend_on<B: Callable<System = A::System> + ?Sized>(&self, server: &ActorRef<B>) {
+        self.link_to(server, LinkKind::TO_SERVER);
     }
-}
 
-/// How an actor ended: as reported to watchers, and with the full exit reason.
-#[derive(Debug, Clone)]
-pub(crate) struct ActorEnd {
-    pub(crate) how: Terminated,
-    pub(crate) reason: ExitReason,
-}
-
-impl ActorEnd {
-    /// Describes an end. A stop that has a reason counts as a failure.
-    pub(crate) fn of(how: Terminated, reason: Option<ExitReason>) -> Self {
-        match (how, reason) {
-            (Terminated::Stopped, Some(reason)) => Self { how: Terminated::Failed(Box::new(reason.clone())), reason },
-            (how, Some(reason)) => Self { how, reason },
-            (how, None) => Self { reason: ExitReason::from(&how), how },
+    /// Adds a link of this kind, or refuses one that cannot work: from a standalone actor to another node, or to an entity
+    /// that runs elsewhere.
+    fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
+        if let Some(me) = self.me.0.upgrade() {
+            let local = ActorRef::local(other).map(|local| local.erase().downgrade());
+            if local.is_none() && self.system.settings().is_standalone {
+                return me.refuse_link(other.id(), kind, beyond_process(other.id()));
+            }
+            if local.is_none() && internals::is_entity(other.system(), other.id()) {
+                return me.refuse_link(other.id(), kind, entity_elsewhere(other.id()));
+            }
+            let system = internals::only_way_to(other.system(), other.id()).unwrap_or(&me.system);
+            me.add_link(other.id().clone(), LinkedActor::new(local, system), kind);
         }
     }
 }
 
-impl From<ExitReason> for ActorEnd {
-    fn from(reason: ExitReason) -> Self {
-        let how = match reason.exit() {
-            Exit::Stopped | Exit::Shutdown => Terminated::Stopped,
-            Exit::Panicked => Terminated::Panicked,
-            Exit::NoSuchActor => Terminated::NoSuchActor,
-            _ => Terminated::Failed(Box::new(reason.clone())),
-        };
-        Self { how, reason }
+impl<A: DistributedActor + TerminationHandler> Context<A> {
+    /// Keeps this actor running when linked actors end. Its method under `#[on_terminated]` is called instead, also for
+    /// normal ends.
+    ///
+    /// Best called where the actor starts.
+    pub fn trap(&self) {
+        if let Some(me) = self.me.0.upgrade() {
+            me.listeners().link_state().links.traps = true;
+        }
     }
+}
+
+#[cold]
+fn entity_elsewhere(entity: &dyn Display) -> ExitReason {
+    ExitReason::new(Exit::Linked, format_args!("cannot link to entity {entity}, which runs on another node"))
+}
+
+/// Returns why a standalone actor cannot link to `other`. It is logged too, because `depend_on` has no other way to fail.
+#[cold]
+fn beyond_process(other: &dyn Display) -> ExitReason {
+    let why = format!(
+        "a standalone actor cannot link to or depend on actor {other} of another node; use `ctx.monitor`, or spawn it with \
+         `Node::spawn`"
+    );
+    tracing::warn!(target: "distributed_actor", "{why}");
+    ExitReason::new(Exit::Linked, why)
 }

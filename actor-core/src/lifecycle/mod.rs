@@ -16,5 +16,6 @@ pub(crate) mod shutdown;
 pub(crate) mod spawn;
 pub(crate) mod start;
 pub(crate) mod start_gate;
+pub(crate) mod stop_order;
 pub(crate) mod tasks;
 pub(crate) mod timers;

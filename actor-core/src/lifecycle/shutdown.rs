@@ -13,9 +13,10 @@ use crate::{
     cell::{
         plain_ends::{await_plain_ends, has_other_ends, retain_plain_ends},
         resigned::await_resigned,
-        stopping::stop_parents_first,
     },
-    in_method, poll_without_budget,
+    in_method,
+    lifecycle::stop_order::stop_parents_first,
+    poll_without_budget,
     scheduler::pool::ReadyPool,
 };
 

@@ -2,12 +2,13 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
-use super::options::{CellOptions, SpawnOptions};
+use super::options::SpawnOptions;
 use crate::{
     ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, Never, Target, WeakLocal,
     cell::{
         ActorCell, CellCore, Job, StateOwner,
         access::{TypedActor, no_state},
+        options::CellOptions,
     },
     lifecycle::hooks,
     system::SharedContext,

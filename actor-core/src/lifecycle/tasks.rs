@@ -2,19 +2,22 @@
 
 use std::{
     any::Any,
-    future::poll_fn,
     panic::resume_unwind,
     pin::Pin,
     sync::Arc,
     task::{Context as TaskContext, Poll},
 };
 
-use actor_wire::{drop_safely, lock};
+use actor_wire::lock;
 
 use super::main_task::MainTask;
 use crate::{
-    ActorSystem, BoxFuture, Callable, CancelToken, Context, catch_panic, cell::Job, context::cancel::CancelOnDrop,
-    push_and_tidy, scheduler::cohort::Membership, system::SharedContext,
+    ActorSystem, BoxFuture, Callable, CancelToken, Context,
+    cell::{Job, panics::contained},
+    context::cancel::CancelOnDrop,
+    push_and_tidy,
+    scheduler::cohort::Membership,
+    system::SharedContext,
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -109,11 +112,4 @@ impl Future for OwnedTask {
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
         if self.ended.0.poll(cx.waker()) { Poll::Ready(()) } else { self.future.as_mut().poll(cx) }
     }
-}
-
-/// Runs a user's task and drops it. Fails with the text of its panic.
-pub(super) async fn contained<T>(mut task: BoxFuture<'_, T>) -> Result<T, Option<Box<str>>> {
-    let ran = poll_fn(|cx| catch_panic(|| task.as_mut().poll(cx))?.map(Ok)).await;
-    drop_safely(task);
-    ran
 }

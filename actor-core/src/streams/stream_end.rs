@@ -21,8 +21,7 @@ use crate::{
     Context, DecodeContext, DistributedActor, EncodeBuffer, Entry, Header, Hold, Incoming, InvocationEncoder,
     MethodInfo, MethodTypes, Never, Postcard, Proxy, RemoteCall, Reply, ResultHandler, Schema, Settings, SystemError,
     Target, WeakAnyLocal, WeakLocal,
-    cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, Counted, Remains},
-    lifecycle::options::CellOptions,
+    cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, Counted, Remains, options::CellOptions},
     system::{AnyEntry, SharedContext, abilities},
 };
 

@@ -94,7 +94,7 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     const __COMPLETES: Option<bool> = None;
     /// How the actor is stored, if it can be an entity.
     #[doc(hidden)]
-    const __STORED: Option<crate::lifecycle::interface::StoredType> = None;
+    const __STORED: Option<crate::system::kind::StoredType> = None;
     /// Finds the generic impls of protocols. `None` if the type cannot have any.
     #[doc(hidden)]
     const __FIND_PROTOCOLS: Option<FindProtocols> = None;

@@ -8,9 +8,7 @@
 use std::{fmt, marker::PhantomData, ops::Deref};
 
 use super::chain::{Chain, Slot};
-use crate::{
-    ActorSystem, Callable, Context, DistributedActor, Entry, Never, Proxy, Target, lifecycle::interface::StoredType,
-};
+use crate::{ActorSystem, Callable, Context, DistributedActor, Entry, Never, Proxy, Target, system::kind::StoredType};
 
 /// An actor without methods of its own.
 // rustc names this trait for any type that is not `Callable`, because of the impl below.

@@ -8,7 +8,7 @@ use std::any::Any;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::bare::Flag;
-use crate::{ActorRef, ActorSystem, Callable, Codec, Target};
+use crate::Codec;
 
 /// The supertrait `Implies<T, __Type: Bound>` stands for the predicate `T: Bound`.
 pub trait Implies<T: ?Sized>: NamesType<T, __Type = T> {}
@@ -75,27 +75,5 @@ pub fn same_type<T: 'static, U: 'static>(value: T) -> U {
     match (&mut slot as &mut dyn Any).downcast_mut().and_then(Option::take) {
         Some(value) => value,
         None => unreachable!("a listed type has the index of another one"),
-    }
-}
-
-/// An [`ActorRef`] to any actor or protocol.
-pub trait Reference {
-    /// The actor system.
-    type __System: ActorSystem;
-    /// The actor or the protocol.
-    type __Actor: ?Sized + Callable<System = Self::__System>;
-
-    /// Returns the actor that the reference calls.
-    fn __target(this: &Self) -> &Target<Self::__Actor>;
-}
-
-/// rustc forgets all lifetimes when it checks that a future is `Send`, also the `'static` of a protocol's context. So `C` is free.
-impl<A: ?Sized + Callable, C: ?Sized> Reference for ActorRef<A, C> {
-    type __System = A::System;
-    type __Actor = A;
-
-    #[inline]
-    fn __target(this: &Self) -> &Target<A> {
-        this.target()
     }
 }

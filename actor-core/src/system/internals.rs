@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::{ActorSystem, BoxFuture, Ending, Hold, NodeId, StopTime, SystemError};
+use crate::{ActorSystem, BoxFuture, Ending, Hold, NodeId, SystemError};
 
 /// The node's private part of [`ActorSystem`]. A node also keeps a runtime, and shows itself to the watchdog.
 #[doc(hidden)]
@@ -94,4 +94,13 @@ pub(crate) fn is_entity<S: ActorSystem>(system: &S, id: &S::ActorId) -> bool {
 
 pub(crate) fn hold_name<S: ActorSystem>(system: &S, id: &S::ActorId) -> Option<Hold> {
     system.internals()?.hold_name(id)
+}
+
+/// When an actor is to stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StopTime {
+    /// When its running methods have ended. Queued calls fail.
+    AfterMethod,
+    /// When it has run all that it has accepted.
+    AfterQueue,
 }

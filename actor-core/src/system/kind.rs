@@ -3,12 +3,14 @@
 use std::{
     any::{TypeId, type_name},
     collections::BTreeMap,
+    marker::PhantomData,
     sync::Mutex,
 };
 
 use actor_wire::assumptions::type_names;
+use serde::{Serialize, de::DeserializeOwned};
 
-use crate::DistributedActor;
+use crate::{Codec, DistributedActor, Postcard, Schema};
 
 /// Returns the name under which entities of type `A` are stored.
 ///
@@ -47,3 +49,32 @@ fn name_in_methods<A: DistributedActor>() -> Option<&'static str> {
     });
     given.or_else(|| infos().map(|info| info.actor()).next())
 }
+
+/// How an entity is stored.
+#[derive(Debug, Clone, Copy)]
+pub struct StoredType {
+    /// Returns the name under which it is stored.
+    pub kind: fn() -> &'static str,
+    /// Returns the structure of its state.
+    pub state: fn(with_defaults: bool) -> Schema,
+}
+
+/// Tells whether the actor `A` has serde's traits, with [`NotStored`] in scope.
+///
+/// The inherent constant exists only if it has them, and takes precedence over the trait's.
+#[derive(Debug)]
+pub struct MaybeStored<A>(PhantomData<A>);
+
+impl<A: DistributedActor + Serialize + DeserializeOwned> MaybeStored<A> {
+    /// The actor can be an entity.
+    pub const STORED: Option<StoredType> =
+        Some(StoredType { kind: kind_of::<A>, state: <Postcard as Codec<A>>::schema });
+}
+
+/// See [`MaybeStored`].
+pub trait NotStored {
+    /// The actor cannot be an entity.
+    const STORED: Option<StoredType> = None;
+}
+
+impl<A> NotStored for MaybeStored<A> {}

@@ -10,6 +10,7 @@ pub(crate) mod bounds;
 pub(crate) mod chain;
 pub(crate) mod cloned_server;
 pub(crate) mod constructor;
+pub(crate) mod context_state;
 pub(crate) mod dead_letter_log;
 pub(crate) mod delegated;
 pub(crate) mod encoding;
@@ -30,6 +31,7 @@ pub(crate) mod protocol;
 pub(crate) mod spans;
 pub(crate) mod stream_arguments;
 pub(crate) mod target;
+pub(crate) mod termination;
 pub(crate) mod thread_safety;
 
 use std::{any::Any, sync::Arc, task::Waker};

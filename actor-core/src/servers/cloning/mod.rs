@@ -23,12 +23,9 @@ use crate::{
     cell::{
         ActorCell, ActorType, AnyActor, CellCore, CellState, CloneAttempt, Job, PendingMethod, StateOwner,
         access::TypedActor, clones::Clones, implementation::has_exclusive_method, mailbox::LongRun,
+        options::CellOptions,
     },
-    lifecycle::{
-        hooks,
-        options::{CellOptions, SpawnOptions},
-        spawn::announce_and_start,
-    },
+    lifecycle::{hooks, options::SpawnOptions, spawn::announce_and_start},
     system::cloned_server::refuse_as_cloned_server,
 };
 

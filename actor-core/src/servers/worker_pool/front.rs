@@ -15,9 +15,10 @@ use crate::{
     ActorSystem, BoxFuture, CallScope, ExitReason,
     cell::{
         ActorCell, AnyActor, CellState, JobEnd, PendingMethod, Remains, StateOwner, access::no_state, enqueue::Stop,
+        options::CellOptions,
     },
     context::waits::Waits,
-    lifecycle::{options::CellOptions, restart_state::RestartState, start_gate::StartGate},
+    lifecycle::{restart_state::RestartState, start_gate::StartGate},
     system::SharedContext,
 };
 

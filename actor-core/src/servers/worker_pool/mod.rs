@@ -27,10 +27,10 @@ use self::{
 };
 use crate::{
     ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, WeakLocal,
-    cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
+    cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor, options::CellOptions},
     lifecycle::{
         hooks::{run_start, unattended},
-        options::{CellOptions, SpawnOptions},
+        options::SpawnOptions,
         restart_state::RestartState,
         start_gate::StartGate,
     },

@@ -22,10 +22,11 @@ use crate::{
     cell::{
         ActorCell, ActorType, CellCore, CellState, Envelope, Job, PendingMethod, StateOwner,
         enqueue::{EnqueueMode, Stop, WhenFull},
+        options::CellOptions,
         parts::Purpose,
     },
     context::frame::as_method,
-    lifecycle::{options::CellOptions, start_gate::StartGate},
+    lifecycle::start_gate::StartGate,
 };
 
 /// The pause before a worker is replaced that has taken no call. Workers that end by themselves would otherwise keep a core
