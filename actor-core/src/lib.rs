@@ -35,7 +35,6 @@ pub use self::{
         has_budget,
         reference::{ActorRef, WeakRef},
         remote_call::{CallHeader, IncomingCall, RemoteCall},
-        repeat::ExactlyOnce,
     },
     cell::{
         any_local::execute_distributed_target,
@@ -44,6 +43,7 @@ pub use self::{
     context::{cancel::CancelToken, error_type::ErrorType, peer::Peer, scope::CallScope, trace::TracePropagator},
     durable::{
         entity_context::{EntitySystem, Posting},
+        exactly_once::ExactlyOnce,
         pending_change::PendingChange,
         post::{Effects, Post, PostAddress, Signature, StoredValues},
         query::{Followed, LiveSystem, Place, Query, Subscribing},

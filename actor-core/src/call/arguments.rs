@@ -1,12 +1,12 @@
 //! Encodes and decodes arguments without a message: to store them, and to copy them.
 
-use std::{fmt::Display, marker::PhantomData};
+use std::{fmt::Display, marker::PhantomData, sync::Arc};
 
 use bytes::Bytes;
 
 use crate::{
     Arguments, Codec, CodecError, DecodeContext, EncodeBuffer, EntityNames, InvocationDecoder, InvocationEncoder,
-    MethodInfo, NameTable, SystemError, catch_panic, durable::post::Written,
+    MethodInfo, NameTable, Schema, SystemError, catch_panic,
 };
 
 /// Encodes arguments, followed by the names of their entities. With `is_json`, it writes pieces of JSON, and no names.
@@ -80,3 +80,6 @@ impl<Q: 'static> InvocationDecoder for Reader<Q> {
         Q::decode(&mut self.bytes, &self.context.clone().with_written(written))
     }
 }
+
+/// The structure in which each argument is written. `None` stands for that of the parameter's type.
+pub(crate) type Written = Arc<[Option<Arc<Schema>>]>;

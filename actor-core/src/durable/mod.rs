@@ -2,6 +2,7 @@
 
 mod effects;
 pub(crate) mod entity_context;
+pub(crate) mod exactly_once;
 pub(crate) mod moved;
 pub(crate) mod pending_change;
 pub(crate) mod post;

@@ -12,7 +12,10 @@ use std::{
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, PostMark, PostNumber, Schema, Shape, SystemError};
+use crate::{
+    DecodeContext, MethodInfo, MethodSchema, MethodTypes, PostMark, PostNumber, Shape, SystemError,
+    call::arguments::Written,
+};
 
 /// The receiver of a post, by a name that outlives every process.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -87,9 +90,6 @@ pub struct Signature {
     #[serde(skip)]
     pub(super) returns_stream: bool,
 }
-
-/// The structure in which each argument is written. `None` stands for that of the parameter's type.
-pub(crate) type Written = Arc<[Option<Arc<Schema>>]>;
 
 impl Signature {
     /// Describes this program's version of a method.

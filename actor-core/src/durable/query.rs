@@ -6,12 +6,13 @@ use crate::{
     ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DecodeContext,
     DistributedActor, FailureOf, Header, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target,
     ThrownOf, ValueOf,
-    call::{CallStage, begun_already, record, repeat::copied},
+    call::{CallStage, begun_already, record},
     cell::any_call::TypedCall,
     context::{
         frame::{MethodFrame, within},
         trace::TRACE_STATE,
     },
+    durable::exactly_once::copied,
     system::{
         TargetPlace,
         instance::info_of,

@@ -5,15 +5,11 @@ use std::{any::Any, fmt, future::poll_fn, marker::PhantomData, sync::Arc};
 use actor_wire::Described;
 use bytes::Bytes;
 
-use super::{
-    effects::EntityPart,
-    post::{StoredValues, Written},
-    stored::Stored,
-};
+use super::{effects::EntityPart, post::StoredValues, stored::Stored};
 use crate::{
     ActorSystem, Arguments, BoxFuture, CodecError, Context, DecodeContext, DistributedActor, FailureOf, Local,
     MethodInfo, MethodTypes, NameTable, Never, OnceReply, PostNumber, Reply, RequirementOf, SystemError,
-    call::arguments,
+    call::arguments::{self, Written},
     catch_panic,
     cell::{Job, access::TypedActor, reply_cell::ReplyCell},
     lifecycle::hooks::named,
