@@ -86,7 +86,7 @@ pub(crate) struct CallKind {
 }
 
 /// How many more calls may begin.
-pub(crate) struct Room {
+pub(crate) struct Permits {
     pub(crate) calls: usize,
     /// How many of them may be calls that need a place.
     pub(crate) places: usize,
@@ -179,9 +179,9 @@ impl Clones {
         lock(&self.state).open.contains(&call)
     }
 
-    pub(crate) fn room(&self) -> Room {
+    pub(crate) fn permits(&self) -> Permits {
         let state = lock(&self.state);
-        Room { calls: BEGINNING_MAX.saturating_sub(state.beginning), places: state.places }
+        Permits { calls: BEGINNING_MAX.saturating_sub(state.beginning), places: state.places }
     }
 
     /// Returns how many more jobs a busy front could hand out at once.

@@ -65,7 +65,7 @@ pub struct RoundsLook {
 /// Work that is ready for any round of a system.
 #[derive(Default)]
 pub(crate) struct ReadyPool {
-    shared: Mutex<PoolState>,
+    shared: Mutex<RunQueue>,
     /// `true` if work waits here. A hint for rounds that have work of their own.
     pub(crate) waiting: AtomicBool,
     pub(crate) ticker: Ticker,
@@ -103,7 +103,7 @@ pub(super) fn current_runtime() -> Option<Id> {
 
 /// Invariant: while work waits here, a round runs or is about to.
 #[derive(Default)]
-pub(crate) struct PoolState {
+pub(crate) struct RunQueue {
     pub(crate) ready: Queue,
     /// `true` if a round was spawned that has not begun.
     pub(crate) coming: bool,
@@ -133,7 +133,7 @@ impl ListedShelf {
     }
 }
 
-impl PoolState {
+impl RunQueue {
     fn is_idle(&self) -> bool {
         self.rounds == 0 && self.ready.is_empty()
     }
@@ -217,14 +217,14 @@ impl ReadyPool {
     }
 
     #[inline]
-    pub(crate) fn lock(&self) -> MutexGuard<'_, PoolState> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, RunQueue> {
         lock(&self.shared)
     }
 }
 
 /// Releases the lock, and wakes the tasks that wait until the pool is idle, if it is.
 #[inline]
-pub(super) fn report_if_idle(mut shared: MutexGuard<'_, PoolState>) {
+pub(super) fn report_if_idle(mut shared: MutexGuard<'_, RunQueue>) {
     if shared.is_idle()
         && let Some(idle) = shared.idle.take()
     {

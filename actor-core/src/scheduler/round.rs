@@ -34,7 +34,7 @@ use super::{
     executor::Executor,
     inline::begin_to_run,
     next_task::{HeldWakes, free_next_task, note_possible_wake, wake_later},
-    pool::{PoolState, Queue, Ready, ReadyPool, RoundsLook, current_runtime, join, report_if_idle},
+    pool::{Queue, Ready, ReadyPool, RoundsLook, RunQueue, current_runtime, join, report_if_idle},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
 };
@@ -202,7 +202,7 @@ fn pool_of<S: Executor>(system: &S) -> Cow<'_, Arc<ReadyPool>> {
 
 impl ReadyPool {
     /// Lets `add` append to the queue, and makes sure that a round looks there.
-    fn add<S: Executor>(self: &Arc<Self>, system: &S, add: impl FnOnce(&mut PoolState)) {
+    fn add<S: Executor>(self: &Arc<Self>, system: &S, add: impl FnOnce(&mut RunQueue)) {
         let (is_coming, waiting) = {
             let mut shared = self.lock();
             add(&mut shared);

@@ -150,16 +150,16 @@ impl<S: ActorSystem> ClonerActivity<S> {
 
     /// Hands out the jobs that can begin now. Returns `true` if the front should look again when their tasks have run.
     fn hand_out_jobs(&mut self, original: &mut CellState<S>) -> bool {
-        let mut room = self.calls.room();
+        let mut permits = self.calls.permits();
         let marks = self.marks.len();
         let mut may_be_ready = true;
-        for _ in 0..room.calls {
-            if room.places == 0 {
+        for _ in 0..permits.calls {
+            if permits.places == 0 {
                 // A call that has ended meanwhile wakes the front only if it saw all places taken.
-                room.places = self.calls.room().places;
+                permits.places = self.calls.permits().places;
                 may_be_ready = true;
             }
-            let has_place = room.places > 0;
+            let has_place = permits.places > 0;
             let Some(job) = original.first.take().or_else(|| self.next_job(original, has_place, &mut may_be_ready))
             else {
                 return self.marks.len() > marks;
@@ -167,14 +167,14 @@ impl<S: ActorSystem> ClonerActivity<S> {
             // A front's mailbox holds only jobs.
             if let Envelope::Job(job) = job {
                 if job.needs_place() {
-                    room.places -= 1;
+                    permits.places -= 1;
                 }
                 // A closure may make a condition true.
                 may_be_ready |= is_closure(&job);
                 self.hand_out(job, original);
             }
         }
-        room.calls > 0
+        permits.calls > 0
     }
 
     /// Returns the next job whose condition holds, and sets aside those whose condition does not. `may_be_ready` is
@@ -315,8 +315,8 @@ impl<S: ActorSystem> ClonerActivity<S> {
 
     /// Returns `true` if a call may begin, and would overtake none.
     fn is_free(&self) -> bool {
-        let room = self.calls.room();
-        room.calls > 0 && room.places > 0 && !self.front.mailbox.needs_attention()
+        let permits = self.calls.permits();
+        permits.calls > 0 && permits.places > 0 && !self.front.mailbox.needs_attention()
     }
 
     /// Returns what the activity needs. `waker` is woken when that may have changed.

@@ -55,12 +55,12 @@ pub(super) struct Workers<S: ActorSystem> {
     /// Learns when all workers have started.
     gate: Option<Arc<StartGate>>,
     /// Never held while a turn is dropped, or a worker is given a job.
-    state: Mutex<PoolState<S>>,
+    state: Mutex<WorkersState<S>>,
     /// Held by the worker that checks the conditions of the waiting calls.
     checking: Mutex<()>,
 }
 
-struct PoolState<S: ActorSystem> {
+struct WorkersState<S: ActorSystem> {
     roster: Roster<S>,
     /// The number of workers that have started.
     started: usize,
@@ -88,7 +88,7 @@ impl<S: ActorSystem> Workers<S> {
                 ActorCell::spawn(core, factory.worker_type(), options, Some(owner), &mut |_| None)
             };
             let cells: Arc<[_]> = (0..count).map(cell).collect();
-            let state = PoolState { roster: Roster::new(cells.clone()), started: 0, stop: Stop::No, serving: None };
+            let state = WorkersState { roster: Roster::new(cells.clone()), started: 0, stop: Stop::No, serving: None };
             Self { front: front.me.clone(), cells, factory, gate, state: state.into(), checking: Mutex::default() }
         });
         for cell in this.cells.iter() {
@@ -226,7 +226,7 @@ impl<S: ActorSystem> Workers<S> {
         })
     }
 
-    fn state(&self) -> MutexGuard<'_, PoolState<S>> {
+    fn state(&self) -> MutexGuard<'_, WorkersState<S>> {
         lock(&self.state)
     }
 }
@@ -265,10 +265,10 @@ impl<S: ActorSystem> Workers<S> {
 
     /// Assigns queued jobs to free workers, and delivers them once the lock is released. Also ends each *mark* whose
     /// earlier jobs have all ended. A mark is a job that does nothing but hold a place in the queue.
-    fn hand_out(self: &Arc<Self>, mut state: MutexGuard<'_, PoolState<S>>) {
+    fn hand_out(self: &Arc<Self>, mut state: MutexGuard<'_, WorkersState<S>>) {
         // Dropped after the lock, because it may be the last reference.
         let Some(front) = &self.front.upgrade() else { return };
-        let PoolState { roster, serving, stop, .. } = &mut *state;
+        let WorkersState { roster, serving, stop, .. } = &mut *state;
         if *stop == Stop::No {
             while serving.is_some() && !front.mailbox.is_stopping() && roster.take_job(front) {}
             // A worker that checks has taken the waiting calls out of the mailbox.
