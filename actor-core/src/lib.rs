@@ -26,6 +26,12 @@ pub use bytes::Bytes;
 
 #[cfg(feature = "protobuf")]
 pub use self::call::proto_ref::ProtoRef;
+#[cfg(feature = "entities")]
+pub use self::durable::{
+    reading::Place,
+    storage::{HeldReply, Storage},
+    stored::spawn_stored,
+};
 pub use self::{
     call::{
         Call,
@@ -46,11 +52,9 @@ pub use self::{
         exactly_once::ExactlyOnce,
         pending_change::PendingChange,
         post::{Effects, Post, PostAddress, Signature, StoredValues},
-        query::{Followed, LiveSystem, Place, Query, Subscribing},
+        query::{Followed, LiveSystem, Query, Subscribing},
         reminders::ReminderTime,
         replies::OnReply,
-        storage::{HeldReply, Storage},
-        stored::spawn_stored,
     },
     intercept::{ended::Ended, intercepted::Intercepted, interceptor::Interceptor, rejection::Rejection},
     lifecycle::{

@@ -147,6 +147,7 @@ impl CallOptions {
     }
 
     /// Marks the call by which a subscription reads an entity.
+    #[cfg(feature = "entities")]
     pub(crate) fn mark_live(&mut self) {
         self.extras.get_or_insert_default().rare.is_live = true;
     }

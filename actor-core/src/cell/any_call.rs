@@ -38,7 +38,7 @@ pub(crate) struct MethodFacts {
     /// Returns the name of the actor or the protocol.
     pub(crate) actor: fn() -> &'static str,
     /// Converts a stored result that another version of the method has written. Only entities need this.
-    #[cfg(feature = "keys")]
+    #[cfg(feature = "entities")]
     pub(crate) convert: super::once::Convert,
 }
 
@@ -52,7 +52,7 @@ impl MethodFacts {
     pub(crate) fn result_types(&self) -> super::once::ResultTypes {
         super::once::ResultTypes {
             types: self.types,
-            #[cfg(feature = "keys")]
+            #[cfg(feature = "entities")]
             convert: self.convert,
         }
     }
@@ -120,7 +120,7 @@ impl<M: Method<A>, A: ?Sized + Callable> TypedCall<M, A> {
         may_begin_now: may_begin_now::<M, A>(),
         actor: std::any::type_name::<A>,
         // A method under `#[local]` has no stored results. Its stand-in is shared, and adds no code.
-        #[cfg(feature = "keys")]
+        #[cfg(feature = "entities")]
         convert: match M::INFO.is_local() {
             true => super::recorder::record_converted::<crate::Postcard, crate::As<(), false>>,
             false => super::recorder::record_converted::<RequirementOf<A>, M::Reply>,

@@ -41,7 +41,7 @@ impl<A: DistributedActor> Entry<A> {
             instance: M::INSTANCE,
             types: types_of::<A, M>(),
             execute: if M::INFO.is_local() { None } else { Some(execute::<A, M>) },
-            record: if M::INFO.is_local() { None } else { Some(record::<A, M>) },
+            record: if M::INFO.is_local() || !cfg!(feature = "entities") { None } else { Some(record::<A, M>) },
             ready: if M::READY.is_some() { Some(is_ready::<A, M>) } else { None },
             lend: if M::INTERLEAVES { Some(M::lend) } else { None },
             shared_job: if M::INTERLEAVES && M::INFO.is_of_protocol() { Some(shared_job::<A, M>) } else { None },

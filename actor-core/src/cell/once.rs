@@ -16,12 +16,12 @@ use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
 use super::{peer_answer::PanicPolicy, reply_cell::ReplyReceiver};
-use crate::{
-    CallScope, CodecError, DecodeContext, EncodeBuffer, EntityNames, MethodSchema, MethodTypes, OnceId, Outcome,
-    SystemError,
-};
+#[cfg(feature = "entities")]
+use crate::{CallScope, DecodeContext, MethodSchema};
+use crate::{CodecError, EncodeBuffer, EntityNames, MethodTypes, OnceId, Outcome, SystemError};
 
 /// Returns the user whose limits a call's result counts for. It is empty for the program's own calls.
+#[cfg(feature = "entities")]
 pub(crate) fn user_in(scope: Option<&CallScope>) -> Box<str> {
     scope.and_then(|scope| scope.user().or_else(|| scope.metadata_value(OnceId::OWNER))).unwrap_or_default().into()
 }
@@ -159,8 +159,10 @@ pub(crate) fn is_transient(error: &SystemError) -> bool {
 }
 
 /// Stands in place of the hash of a structure, before the text of a stored failure.
+#[cfg(feature = "entities")]
 const FAILURE: &[u8; 8] = b"\xfffailure";
 
+#[cfg(feature = "entities")]
 const UNDESCRIBED: &str = "it has other types, and no description of them is stored";
 
 /// The first byte of an encoded result: a value, or the method's own error.
@@ -174,6 +176,7 @@ pub struct OnceReply {
     id: OnceId,
     pub(crate) is_post: bool,
     /// Set for a post to an entity, whose `id` means nothing.
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     pub(crate) mark: Option<PostMark>,
     wants_result: bool,
     state: Mutex<OnceState>,
@@ -189,14 +192,15 @@ type Encode<'a> = &'a dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>;
 type OnRepeat = Box<dyn FnOnce(Encode<'_>) -> Result<(), Box<str>> + Send>;
 
 /// Records a value, or else an error, that another version of the method has written.
-#[cfg(feature = "keys")]
+#[cfg(feature = "entities")]
 pub(crate) type Convert = fn(Arc<OnceReply>, bool, &mut Bytes, &DecodeContext) -> Result<(), CodecError>;
 
 /// What a stored result needs to know of its method.
 #[derive(Clone, Copy)]
 pub(crate) struct ResultTypes {
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     pub(crate) types: MethodTypes,
-    #[cfg(feature = "keys")]
+    #[cfg(feature = "entities")]
     pub(crate) convert: Convert,
 }
 
@@ -252,6 +256,7 @@ impl OnceReply {
     }
 
     /// Returns the result as the sender of a post keeps it, and the types of its method.
+    #[cfg(feature = "entities")]
     pub(crate) fn to_posted(&self) -> Option<(Bytes, MethodTypes)> {
         let result = self.result()?;
         if !self.wants_result {
@@ -292,6 +297,7 @@ impl OnceReply {
         lock(&self.state).panics = PanicPolicy::WithoutText;
     }
 
+    #[cfg(feature = "entities")]
     pub(crate) fn types(&self) -> Option<MethodTypes> {
         lock(&self.state).method.map(|method| method.types)
     }
@@ -361,6 +367,7 @@ impl OnceReply {
         self.set_result(Err(recorded));
     }
 
+    #[cfg(feature = "entities")]
     pub(crate) fn id(&self) -> OnceId {
         self.id
     }
@@ -372,6 +379,7 @@ impl OnceReply {
     }
 
     /// Returns the result as it is stored: behind a hash of the structure in which it is written.
+    #[cfg(feature = "entities")]
     pub(crate) fn to_stored(&self, context: &DecodeContext) -> Option<Bytes> {
         let stored = match self.result()? {
             Ok(result) => [&self.structure(context)[..], &result].concat(),
@@ -381,6 +389,7 @@ impl OnceReply {
     }
 
     /// Repeats a stored result. `schema_of` returns the version of the method whose results have a structure.
+    #[cfg(feature = "entities")]
     pub(crate) fn repeat(
         self: &Arc<Self>,
         mut stored: Bytes,
@@ -410,7 +419,7 @@ impl OnceReply {
     }
 
     /// Decodes a stored result for [`on_repeat`](Self::on_repeat). The caller is still sent the stored bytes.
-    #[cfg(feature = "keys")]
+    #[cfg(feature = "entities")]
     fn hand_over(&self, result: &Bytes, context: &DecodeContext) -> Result<(), SystemError> {
         let method = lock(&self.state).method;
         let on_repeat = lock(&self.state).on_repeat.take();
@@ -424,13 +433,8 @@ impl OnceReply {
         copy.result().transpose().map(drop)
     }
 
-    #[cfg(not(feature = "keys"))]
-    fn hand_over(&self, _: &Bytes, _: &DecodeContext) -> Result<(), SystemError> {
-        Ok(())
-    }
-
     /// Decodes a result that another version of the method has stored, and records it in this version's types.
-    #[cfg(feature = "keys")]
+    #[cfg(feature = "entities")]
     fn convert(
         self: &Arc<Self>,
         mut stored: Bytes,
@@ -446,7 +450,7 @@ impl OnceReply {
     }
 
     /// Decodes a recorded result, and passes it to [`encode`](Self::encode).
-    #[cfg(feature = "keys")]
+    #[cfg(feature = "entities")]
     fn record_again(
         self: &Arc<Self>,
         method: ResultTypes,
@@ -462,12 +466,8 @@ impl OnceReply {
         }
     }
 
-    #[cfg(not(feature = "keys"))]
-    fn convert(&self, _: Bytes, _: &DecodeContext, _: &dyn Fn(u64) -> Option<MethodSchema>) -> Result<(), String> {
-        Err(UNDESCRIBED.into())
-    }
-
     /// Returns the hash of the structure of the method's results, with which a stored result begins.
+    #[cfg(feature = "entities")]
     fn structure(&self, context: &DecodeContext) -> [u8; 8] {
         self.types().map_or(0, |types| types.structure_of_results(context)).to_le_bytes()
     }
@@ -535,10 +535,12 @@ impl ReplyReceiver for OnceReply {
         true
     }
 
+    #[cfg(feature = "entities")]
     fn hold(&self) {
         lock(&self.state).is_held = true;
     }
 
+    #[cfg(feature = "entities")]
     fn release(&self) {
         self.deliver(lock(&self.state));
     }

@@ -66,8 +66,10 @@ pub(crate) enum Purpose {
     /// A hook of the actor.
     Hook,
     /// What a store has found to be due: a reminder, or work without any of the actor's code.
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     Wake,
     /// Runs none of the actor's code, but needs the state of a stored actor.
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     Load,
     /// Only marks a place in the mailbox.
     Mark,

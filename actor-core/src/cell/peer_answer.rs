@@ -33,6 +33,7 @@ pub(crate) struct PeerAnswer<S: ActorSystem> {
 enum Answering<S: ActorSystem> {
     Now(S::ResultHandler),
     /// The answer is kept back, and may be there already.
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     Later(S::ResultHandler, Option<Box<dyn AnyResult<S>>>),
 }
 
@@ -147,16 +148,19 @@ impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
         }
     }
 
+    #[cfg(feature = "entities")]
     fn is_one_way(&self) -> bool {
         matches!(&*lock(&self.answering), Some(Answering::Now(handler)) if handler.is_one_way())
     }
 
+    #[cfg(feature = "entities")]
     fn forwarded(&self) {
         if let Some(Answering::Now(handler)) = self.take() {
             handler.on_forwarded();
         }
     }
 
+    #[cfg(feature = "entities")]
     fn hold(&self) {
         let mut answering = lock(&self.answering);
         *answering = match answering.take() {
@@ -165,6 +169,7 @@ impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
         };
     }
 
+    #[cfg(feature = "entities")]
     fn release(&self) {
         let mut answering = lock(&self.answering);
         match answering.take() {
@@ -213,10 +218,12 @@ impl<S: ActorSystem> ReplyReceiver for OnceAnswer<S> {
         is_refused
     }
 
+    #[cfg(feature = "entities")]
     fn hold(&self) {
         self.once.hold();
     }
 
+    #[cfg(feature = "entities")]
     fn release(&self) {
         self.once.release();
     }

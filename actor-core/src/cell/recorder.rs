@@ -41,7 +41,7 @@ impl<Q: 'static> ResultHandler for Recorder<Q> {
 }
 
 /// Decodes a result that another version of its method has written, and records it as this version writes it.
-#[cfg(feature = "keys")]
+#[cfg(feature = "entities")]
 pub(crate) fn record_converted<Q: 'static, R: crate::Reply<Q>>(
     once: Arc<OnceReply>,
     is_value: bool,

@@ -26,14 +26,18 @@ pub(crate) trait ReplyReceiver: Send + Sync {
     }
     /// Keeps the result back until [`release`](Self::release). A later failure replaces it. Called when the job runs.
     /// An entity uses this to reply only after its change is saved.
+    #[cfg(feature = "entities")]
     fn hold(&self) {}
     /// Delivers the result that was kept back.
+    #[cfg(feature = "entities")]
     fn release(&self) {}
     /// Returns `true` if the job is a one-way message of another node.
+    #[cfg(feature = "entities")]
     fn is_one_way(&self) -> bool {
         false
     }
     /// Reports that such a message was forwarded to another node.
+    #[cfg(feature = "entities")]
     fn forwarded(&self) {}
 }
 
@@ -59,6 +63,7 @@ enum ReplyStage {
     Queued,
     Running,
     /// The job runs, or has run. Its result is not delivered yet.
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     Held,
     Done,
     /// The caller has taken the result, or has given up.
@@ -194,6 +199,7 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
         is_refused
     }
 
+    #[cfg(feature = "entities")]
     fn hold(&self) {
         let mut state = lock(&self.state);
         if state.stage == ReplyStage::Running {
@@ -201,6 +207,7 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
         }
     }
 
+    #[cfg(feature = "entities")]
     fn release(&self) {
         if let Some(result) = self.end_hold() {
             self.fill(result);

@@ -34,6 +34,7 @@ pub(crate) trait AnyWork<S: ActorSystem>: Send {
     }
 
     /// Takes the arguments of a job that will not run here. They are in an `Option`.
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
         None
     }

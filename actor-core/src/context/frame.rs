@@ -343,6 +343,7 @@ pub(crate) fn as_method<R>(run: impl FnOnce() -> R) -> R {
 }
 
 /// Runs `run` as a part of a method whose change has to be saved. Other actors that it calls do not inherit this.
+#[cfg(feature = "entities")]
 pub(crate) fn as_stored_method<R>(run: impl FnOnce() -> R) -> R {
     with_flag(IN_STORED_METHOD, run)
 }
@@ -353,6 +354,7 @@ pub(crate) fn in_stored_method() -> bool {
 }
 
 /// Runs `run`, which drops the state of a stored actor.
+#[cfg(feature = "entities")]
 pub(crate) fn as_unloading<R>(run: impl FnOnce() -> R) -> R {
     with_flag(IN_UNLOADING, run)
 }
@@ -362,6 +364,7 @@ pub(crate) fn in_unloading() -> bool {
 }
 
 /// Runs `run` with `IN_STORED_METHOD` or `IN_UNLOADING`, and without the other of the two.
+#[cfg(feature = "entities")]
 fn with_flag<R>(flag: u32, run: impl FnOnce() -> R) -> R {
     let kept = MODE.get().0 & !(IN_STORED_METHOD | IN_UNLOADING);
     let _restore = RestoreMode(MODE.replace(Mode(kept | flag)));

@@ -31,6 +31,7 @@ impl EntityPart {
         change(lock(&self.effects).get_or_insert_default())
     }
 
+    #[cfg(feature = "entities")]
     pub(super) fn take_effects(&self) -> Option<Box<Effects>> {
         lock(&self.effects).take()
     }

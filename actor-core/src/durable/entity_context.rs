@@ -14,9 +14,9 @@ use super::{
     effects::EntityPart,
     post::{Effects, Post, PostAddress, Signature, StoredValues},
     replies::OnReply,
-    storage::Storage,
-    stored::Stored,
 };
+#[cfg(feature = "entities")]
+use super::{storage::Storage, stored::Stored};
 use crate::{
     ActorRef, ActorSystem, Arguments, Call, Callable, Context, DeclaredOf, DecodeContext, DistributedActor,
     EntityNames, ExitReason, IdOf, Method, MethodInfo, MethodTypes, Presence, ReminderTime, SystemError, Target,
@@ -66,7 +66,11 @@ impl<A: DistributedActor> Context<A> {
     /// If the actor is not an entity.
     pub fn is_new(&self) -> bool {
         let in_test = self.entity_part("is_new").is_new;
-        in_test.or_else(|| self.storage().map(|storage| storage.is_new())).unwrap_or(false)
+        #[cfg(feature = "entities")]
+        if in_test.is_none() {
+            return self.storage().is_some_and(|storage| storage.is_new());
+        }
+        in_test.unwrap_or(false)
     }
 
     /// Returns a reference to the entity of type `B` with this key. Sends no message and never fails.
@@ -242,6 +246,7 @@ impl<A: DistributedActor> Context<A> {
     /// Returns the entity's part of the context, and adds it at the first use. For an ordinary actor, it panics with a
     /// message that names `method`.
     fn entity_part(&self, method: &str) -> &EntityPart {
+        #[cfg(feature = "entities")]
         if EntityPart::of(self).is_none()
             && let Some(key) = self.storage().and_then(|storage| storage.key())
         {
@@ -254,6 +259,7 @@ impl<A: DistributedActor> Context<A> {
         part
     }
 
+    #[cfg(feature = "entities")]
     pub(super) fn storage(&self) -> Option<Arc<dyn Storage<A>>> {
         Some(Stored::<A>::of(&self.me.upgrade()?.0)?.storage.clone())
     }

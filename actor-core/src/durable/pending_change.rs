@@ -1,15 +1,20 @@
 //! The change that a method of a stored actor makes, until it is saved or lost.
 
+#[cfg(feature = "entities")]
+use std::mem;
 use std::{
     cell::Cell,
-    mem,
     sync::{Arc, Mutex},
     task::{Poll, Waker},
 };
 
-use actor_wire::{OnDrop, lock};
+#[cfg(feature = "entities")]
+use actor_wire::OnDrop;
+use actor_wire::lock;
 
-use crate::context::frame::{as_stored_method, in_stored_method, in_unloading};
+#[cfg(feature = "entities")]
+use crate::context::frame::as_stored_method;
+use crate::context::frame::{in_stored_method, in_unloading};
 
 thread_local! {
     /// The change of the running method, once it was asked for.
@@ -23,7 +28,10 @@ pub struct PendingChange(Arc<Mutex<Fate>>);
 #[derive(Debug)]
 enum Fate {
     Open(Vec<Waker>),
-    Decided { is_saved: bool },
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
+    Decided {
+        is_saved: bool,
+    },
 }
 
 impl PendingChange {
@@ -61,9 +69,11 @@ impl PendingChange {
 }
 
 /// Decides what becomes of a method's change. If it is dropped before that, the change is lost.
+#[cfg(feature = "entities")]
 #[derive(Default)]
 pub(crate) struct OpenChange(Option<PendingChange>);
 
+#[cfg(feature = "entities")]
 impl OpenChange {
     /// Runs a part of the method.
     pub(crate) fn during<R>(&mut self, run: impl FnOnce() -> R) -> R {
@@ -85,6 +95,7 @@ impl OpenChange {
     }
 }
 
+#[cfg(feature = "entities")]
 impl Drop for OpenChange {
     fn drop(&mut self) {
         let is_saved = false;

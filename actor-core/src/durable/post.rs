@@ -12,10 +12,9 @@ use std::{
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{
-    DecodeContext, MethodInfo, MethodSchema, MethodTypes, PostMark, PostNumber, Shape, SystemError,
-    call::arguments::Written,
-};
+use crate::{DecodeContext, MethodInfo, MethodTypes, PostMark, PostNumber, Shape, SystemError};
+#[cfg(feature = "entities")]
+use crate::{MethodSchema, call::arguments::Written};
 
 /// The receiver of a post, by a name that outlives every process.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -122,6 +121,7 @@ impl Signature {
     ///
     /// # Errors
     /// If `types` cannot read them.
+    #[cfg(feature = "entities")]
     pub fn written_for(&self, types: MethodTypes, context: &DecodeContext) -> Result<Option<Written>, SystemError> {
         if types.structure(context) == self.structure {
             return Ok(None);
@@ -130,10 +130,12 @@ impl Signature {
         written.map(|written| Some(written.into())).map_err(|mismatch| self.bad_arguments(&mismatch))
     }
 
+    #[cfg(feature = "entities")]
     pub(super) fn schema(&self) -> Result<MethodSchema, SystemError> {
         MethodSchema::from_bytes(self.schema.clone()).map_err(|error| self.bad_arguments(&error))
     }
 
+    #[cfg(feature = "entities")]
     pub(super) fn bad_arguments(&self, why: &dyn fmt::Display) -> SystemError {
         SystemError::BadArguments { method: self.name().into(), why: why.to_string().into() }
     }

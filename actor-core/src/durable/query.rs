@@ -1,18 +1,12 @@
 //! Reads of an entity that are repeated: for live values, and to follow a log after a failure.
 
-use std::{any::Any, fmt, future::poll_fn, marker::PhantomData, pin::Pin, time::Duration};
+use std::{any::Any, fmt, marker::PhantomData, time::Duration};
 
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DecodeContext,
-    DistributedActor, FailureOf, Header, IdOf, Method, MethodInfo, Signature, SpawnSystem, SystemError, Target,
-    ThrownOf, ValueOf,
-    call::{CallStage, begun_already, record},
-    cell::any_call::TypedCall,
-    context::{
-        frame::{MethodFrame, within},
-        trace::TRACE_STATE,
-    },
-    durable::exactly_once::copied,
+    ActorSystem, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DistributedActor, FailureOf,
+    Method, SpawnSystem, SystemError, Target, ThrownOf, ValueOf,
+    call::{CallStage, begun_already},
+    context::trace::TRACE_STATE,
     system::{
         TargetPlace,
         instance::info_of,
@@ -99,36 +93,23 @@ impl<A: DistributedActor> Context<A> {
     /// that is not an entity.
     #[must_use]
     pub fn present(&self) -> Vec<String> {
-        self.storage().map(|storage| storage.present()).unwrap_or_default()
-    }
-}
-
-/// The one system that runs an entity at the moment.
-#[derive(Clone)]
-pub enum Place<S: ActorSystem> {
-    /// This one.
-    Here(AnyLocal<S>),
-    /// Another one, on which the entity has this id.
-    There(S::ActorId),
-}
-
-impl<S: ActorSystem> fmt::Debug for Place<S> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Here(entity) => entity.fmt(f),
-            Self::There(id) => write!(f, "There({id})"),
+        #[cfg(feature = "entities")]
+        if let Some(storage) = self.storage() {
+            return storage.present();
         }
+        Vec::new()
     }
 }
 
 /// A call that can be made any number of times. For actor systems.
+#[cfg_attr(not(feature = "entities"), expect(dead_code, reason = "only `reading.rs` reads the fields"))]
 pub struct Query<M: Method<A>, A: ?Sized + Callable> {
-    target: Target<A>,
-    args: M::Args,
+    pub(super) target: Target<A>,
+    pub(super) args: M::Args,
     /// Has the caller's metadata, but neither its chain nor its deadline.
-    scope: Option<CallScope>,
-    timeout: Duration,
-    cursor: Option<CursorIn<M::Args>>,
+    pub(super) scope: Option<CallScope>,
+    pub(super) timeout: Duration,
+    pub(super) cursor: Option<CursorIn<M::Args>>,
 }
 
 /// Returns the argument from which a method follows a log.
@@ -150,96 +131,6 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
         };
         let args = call.args.take().ok_or(SystemError::Cancelled)?;
         Ok(Self { target: call.target.clone(), args, scope, timeout: header.timeout, cursor })
-    }
-
-    /// Returns the system of the caller.
-    pub fn system(&self) -> &A::System {
-        self.target.system()
-    }
-
-    /// Returns the id of the actor.
-    pub fn actor(&self) -> &IdOf<A> {
-        self.target.id()
-    }
-
-    /// Returns the description by which the calls are dispatched.
-    #[doc(hidden)]
-    pub fn method(&self) -> &'static MethodInfo {
-        info_of!(M, A)
-    }
-
-    /// Returns `true` if the method takes or returns a stream.
-    #[doc(hidden)]
-    pub fn has_streams(&self) -> bool {
-        let method = TypedCall::<M, A>::FACTS;
-        let context = DecodeContext::new(self.system().clone());
-        method.parameters.can_hold_stream(self.method())
-            || Signature::of(self.method(), method.types, &context).returns_stream
-    }
-
-    /// Returns the time that the caller has for the first result.
-    pub fn timeout(&self) -> Duration {
-        self.timeout
-    }
-
-    /// Returns the metadata that travels with each call.
-    pub fn metadata(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.scope.as_ref().and_then(CallScope::metadata).into_iter().flat_map(|metadata| metadata.iter())
-    }
-
-    /// Returns the header with which the subscription passes the interceptors of its reference, if that has any.
-    #[doc(hidden)]
-    pub fn intercepted_header(&self) -> Option<Header> {
-        let options = self.target.intercepting_options()?;
-        let mut header = Header { parent: self.scope.clone(), ..Header::default() };
-        options.add_to(&mut header);
-        Some(header)
-    }
-
-    /// Makes the calls without metadata.
-    pub fn forget_caller(&mut self) {
-        self.scope = None;
-    }
-
-    /// Returns the argument from which the method follows a log.
-    pub fn cursor(&mut self) -> Option<&mut dyn Any> {
-        self.cursor.map(|cursor| cursor(&mut self.args))
-    }
-
-    /// Records the arguments.
-    ///
-    /// # Errors
-    /// If they cannot be encoded.
-    pub fn record(&self) -> Result<<A::System as ActorSystem>::Encoder, FailureOf<A>> {
-        record::<M, A>(&self.target, &self.args)
-    }
-
-    /// Calls the entity at one place. The call does not follow it to another.
-    pub fn call_at(&self, place: &Place<A::System>) -> BoxFuture<'static, CallResult<M, A>>
-    where
-        A::System: SpawnSystem,
-    {
-        let target = match place {
-            Place::Here(entity) => entity.downcast().map(Target::resident),
-            Place::There(id) => Some(Target::remote(id.clone(), self.system().clone())),
-        };
-        // A credential alone is not carried, because equal subscriptions share their calls.
-        let target = target.map(|target| target.with_options(self.target.intercepting_options().cloned()));
-        let wrong = || SystemError::WrongType {
-            actor: self.actor().to_string().into(),
-            expected: std::any::type_name::<A>().into(),
-        };
-        let parts: Result<_, FailureOf<A>> = match target {
-            Some(target) => copied::<M, A>(&self.target, &self.args).map(|args| (target, args)),
-            None => Err(wrong().into()),
-        };
-        let mut frame = MethodFrame::from(self.scope.clone());
-        Box::pin(async move {
-            let (target, args) = parts.map_err(CallError::System)?;
-            let mut call = target.call::<M>(args);
-            call.options.mark_live();
-            poll_fn(|cx| within(&mut frame, || Pin::new(&mut call).poll(cx))).await
-        })
     }
 }
 

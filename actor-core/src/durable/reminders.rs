@@ -1,20 +1,12 @@
 //! Reminders: timers of entities, kept with their state in a store.
 
-use std::{
-    future::poll_fn,
-    sync::Arc,
-    time::{Duration, SystemTime},
-};
+use std::time::{Duration, SystemTime};
 
 use actor_wire::FOR_EVER;
 
+#[cfg(feature = "entities")]
 use super::stored::Stored;
-use crate::{
-    Context, DistributedActor, Local, Never, ReminderHandler, SystemError,
-    cell::{Job, access::TypedActor, parts::Purpose, reply_cell::ReplyCell},
-    lifecycle::hooks::named,
-    scheduler::calendar::calendar_time,
-};
+use crate::{Context, DistributedActor, ReminderHandler, scheduler::calendar::calendar_time};
 
 /// The time of a reminder: a [`SystemTime`], or a [`Duration`] from now.
 pub trait ReminderTime {
@@ -75,45 +67,14 @@ impl<A: DistributedActor> Context<A> {
         self.set_reminder(name, None);
     }
 
+    #[allow(clippy::panic, reason = "a mistake in the program, which every call of the method shows")]
+    #[cfg_attr(not(feature = "entities"), expect(unused_variables))]
     fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
         let Some(me) = self.me.upgrade() else { return };
-        let stored = Stored::<A>::of(&me.0);
-        let is_entity = stored.is_some();
-        if let Some(stored) = stored {
-            stored.set_reminder(name, at);
+        #[cfg(feature = "entities")]
+        if let Some(stored) = Stored::<A>::of(&me.0) {
+            return stored.set_reminder(name, at);
         }
-        assert!(is_entity, "only entities have reminders, and {:?} is an ordinary actor: use `ctx.after`", self.id());
-    }
-}
-
-impl<A: DistributedActor> Local<A> {
-    /// Calls the method under `#[on_reminder]` when the actor's turn comes, if `take` then returns the name of a reminder.
-    /// Returns `true` if it did, after the actor's state is saved.
-    ///
-    /// # Errors
-    /// If the method panicked, or the state could not be saved or loaded.
-    pub async fn call_reminder(
-        &self,
-        take: impl FnOnce() -> Option<Box<str>> + Send + 'static,
-    ) -> Result<bool, SystemError> {
-        let cell = Arc::new(ReplyCell::<bool, Never, SystemError>::new());
-        let reply_to = cell.clone();
-        self.0.notify(
-            Job::begin(
-                move |actor| {
-                    let (actor, context) = TypedActor::<A>::open(actor);
-                    Box::pin(async move {
-                        let name = take();
-                        if let Some(name) = &name {
-                            named("on_reminder", context, actor.__on_reminder(context, name)).await;
-                        }
-                        reply_to.fill(Ok(name.is_some()));
-                    })
-                },
-                cell.clone(),
-            )
-            .meant_as(Purpose::Wake),
-        );
-        poll_fn(|cx| cell.poll(cx.waker())).await.map_err(SystemError::from)
+        panic!("only entities have reminders, and {:?} is an ordinary actor: use `ctx.after`", self.id());
     }
 }

@@ -1,18 +1,22 @@
 //! Methods under `#[on_reply]`, which take the results of posts.
 
-use std::{any::Any, fmt, future::poll_fn, marker::PhantomData, sync::Arc};
+use std::{any::Any, fmt, marker::PhantomData};
 
 use actor_wire::Described;
+#[cfg(feature = "entities")]
 use bytes::Bytes;
 
-use super::{effects::EntityPart, post::StoredValues, stored::Stored};
+#[cfg(feature = "entities")]
+use super::post::StoredValues;
 use crate::{
-    ActorSystem, Arguments, BoxFuture, CodecError, Context, DecodeContext, DistributedActor, FailureOf, Local,
-    MethodInfo, MethodTypes, NameTable, Never, OnceReply, PostNumber, Reply, RequirementOf, SystemError,
+    ActorSystem, Arguments, BoxFuture, Context, DistributedActor, FailureOf, MethodInfo, MethodTypes, Reply,
+    RequirementOf,
+};
+#[cfg(feature = "entities")]
+use crate::{
+    CodecError, DecodeContext, NameTable, OnceReply, SystemError,
     call::arguments::{self, Written},
     catch_panic,
-    cell::{Job, access::TypedActor, reply_cell::ReplyCell},
-    lifecycle::hooks::named,
 };
 
 /// A method under `#[on_reply]`.
@@ -66,10 +70,13 @@ impl<A: DistributedActor, R> fmt::Debug for OnReply<A, R> {
 pub struct ReplyEntry<A: DistributedActor> {
     info: &'static MethodInfo,
     types: MethodTypes,
+    #[cfg(feature = "entities")]
     decode: fn(Encoded, &DecodeContext) -> Result<Decoded<A>, CodecError>,
+    actor: PhantomData<fn(&A)>,
 }
 
 /// The arguments and the result, each with the structure in which it is written.
+#[cfg(feature = "entities")]
 struct Encoded {
     arguments: Bytes,
     written: Option<Written>,
@@ -78,7 +85,8 @@ struct Encoded {
     result_context: DecodeContext,
 }
 
-type Decoded<A> = Box<dyn for<'a> FnOnce(&'a mut A, &'a Context<A>) -> BoxFuture<'a, ()> + Send>;
+#[cfg(feature = "entities")]
+pub(super) type Decoded<A> = Box<dyn for<'a> FnOnce(&'a mut A, &'a Context<A>) -> BoxFuture<'a, ()> + Send>;
 
 struct ReplyOf<A, M>(PhantomData<(A, M)>);
 
@@ -92,12 +100,23 @@ impl<A: DistributedActor> ReplyEntry<A> {
     /// Creates the entry of `M`.
     #[must_use]
     pub const fn of<M: ReplyMethod<A>>() -> Self {
-        Self { info: M::INFO, types: MethodTypes::of::<RequirementOf<A>, ReplyOf<A, M>>(), decode: decode::<A, M> }
+        Self {
+            info: M::INFO,
+            types: MethodTypes::of::<RequirementOf<A>, ReplyOf<A, M>>(),
+            #[cfg(feature = "entities")]
+            decode: decode::<A, M>,
+            actor: PhantomData,
+        }
     }
 
     /// Finds the method under `#[on_reply]` that `own` names. Decodes `own`, which holds the arguments that the sender
     /// has saved with its post, and the post's `result`.
-    fn prepare(own: &StoredValues, result: &StoredValues, context: &DecodeContext) -> Result<Decoded<A>, SystemError> {
+    #[cfg(feature = "entities")]
+    pub(super) fn prepare(
+        own: &StoredValues,
+        result: &StoredValues,
+        context: &DecodeContext,
+    ) -> Result<Decoded<A>, SystemError> {
         let name = own.signature.name();
         // Only the method's own name is compared, so that the actor's type can move to another module.
         let is_meant = |entry: &&Self| name.rsplit("::").next() == Some(entry.info.method());
@@ -128,6 +147,7 @@ impl<A: DistributedActor> fmt::Debug for ReplyEntry<A> {
 pub type AnyReplyEntry = &'static (dyn Any + Send + Sync);
 
 /// Decodes the stored arguments and the result for `M`, and returns a closure that runs `M` with them.
+#[cfg(feature = "entities")]
 fn decode<A: DistributedActor, M: ReplyMethod<A>>(
     Encoded { arguments, written, is_value, mut result, result_context }: Encoded,
     context: &DecodeContext,
@@ -141,40 +161,4 @@ fn decode<A: DistributedActor, M: ReplyMethod<A>>(
     let result = catch_panic(|| NameTable::scope(names.as_ref(), read))
         .unwrap_or_else(|_| Err(CodecError::new("a `Deserialize` impl panicked")))?;
     Ok(Box::new(move |actor, context| M::invoke(actor, context, args, M::Reply::join(result))))
-}
-
-impl<A: DistributedActor> Local<A> {
-    /// Queues the method under `#[on_reply]` that takes the result of a post. It runs if `is_next` returns `true` at its
-    /// turn. The future completes when its change is saved. For crates that keep actors in a store.
-    ///
-    /// # Errors
-    /// If the method is gone, cannot read the values or panics, or if the state cannot be loaded or saved.
-    pub fn call_reply(
-        &self,
-        number: PostNumber,
-        own: &StoredValues,
-        result: &StoredValues,
-        is_next: impl FnOnce() -> bool + Send + 'static,
-    ) -> Result<BoxFuture<'static, Result<(), SystemError>>, SystemError> {
-        let run = ReplyEntry::<A>::prepare(own, result, &DecodeContext::new(self.0.system.clone()))?;
-        let key = Stored::<A>::of(&self.0).and_then(|stored| stored.storage.key()).unwrap_or_default();
-        let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
-        let reply_to = cell.clone();
-        self.0.notify(Job::begin(
-            move |actor| {
-                let (actor, context) = TypedActor::<A>::open(actor);
-                Box::pin(async move {
-                    if is_next() {
-                        named("on_reply", context, async { run(actor, context).await }).await;
-                        // The ledger learns from this effect that the result was taken, and saves that with the change.
-                        EntityPart::add_to(context, key, None);
-                        context.with_effects(|effects| effects.replied = Some(number));
-                    }
-                    reply_to.fill(Ok(()));
-                })
-            },
-            cell.clone(),
-        ));
-        Ok(Box::pin(async move { poll_fn(|cx| cell.poll(cx.waker())).await.map_err(SystemError::from) }))
-    }
 }

@@ -30,7 +30,8 @@ pub(crate) struct AnyEntry<S: ActorSystem> {
     pub(crate) types: MethodTypes,
     /// `None` for a method under `#[local]`.
     pub(crate) execute: Option<Execute<S>>,
-    /// `None` for a method under `#[local]`.
+    /// `None` for a method under `#[local]`, and in a program without entities.
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     pub(crate) record: Option<Record<S>>,
     /// The condition that calls wait for.
     pub(crate) ready: Option<fn(&mut dyn AnyActor<S>) -> bool>,

@@ -22,6 +22,7 @@ pub struct Presence {
     is_here: AtomicBool,
     was_called: AtomicBool,
     /// The number of replies that wait for changes to be saved.
+    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     unsaved: AtomicU32,
     /// The latest time at which this system is known to have owned the state: see [`stamp`].
     confirmed_at: AtomicI64,
@@ -60,6 +61,7 @@ impl Presence {
         self.confirmed_at.store(DOUBTED, Ordering::Release);
     }
 
+    #[cfg(feature = "entities")]
     pub(crate) fn is_doubted(&self) -> bool {
         self.confirmed_at.load(Ordering::Acquire) == DOUBTED
     }
@@ -103,17 +105,20 @@ impl Presence {
     }
 
     /// Returns `true` if no reply waits for a change to be saved.
+    #[cfg(feature = "entities")]
     #[inline]
     pub(crate) fn is_saved(&self) -> bool {
         self.unsaved.load(Ordering::Acquire) == 0
     }
 
     /// Counts a reply that waits for a change to be saved.
+    #[cfg(feature = "entities")]
     pub(crate) fn reply_held(&self) {
         self.unsaved.fetch_add(1, Ordering::AcqRel);
     }
 
     /// Stops counting a held reply, whether its change was saved or not.
+    #[cfg(feature = "entities")]
     pub(crate) fn reply_finished(&self) {
         self.unsaved.fetch_sub(1, Ordering::AcqRel);
     }
