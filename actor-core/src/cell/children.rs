@@ -2,7 +2,7 @@
 //!
 //! Its end waits for the children that end with it, up to a time limit. Those are the ones without references
 //! (`references.rs`), and the ones that are stopping anyway. It never waits for a child that is known to wait for it
-//! (`call/waits.rs`).
+//! (`context/waits.rs`).
 
 use std::{
     future::poll_fn,

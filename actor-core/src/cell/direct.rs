@@ -78,7 +78,7 @@ pub(crate) enum Begun {
     Returned,
     /// The recipient [waits](Recipient::wait) for the result.
     Replies,
-    /// The caller has to [poll](crate::call::polling) the method. This is the number of its call.
+    /// The caller has to poll the method: see `call/polling.rs`. This is the number of its call.
     WithCaller(u64),
 }
 

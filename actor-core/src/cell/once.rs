@@ -2,7 +2,7 @@
 //!
 //! The caller gives each attempt of such a call the same number (`OnceNumbers`). The actor encodes its result into a
 //! `OnceReply`. An entity stores those bytes with its state, and answers a later attempt with them instead of running the
-//! method again. The loop that makes the attempts is in `durable/exactly_once.rs`.
+//! method again. The loop that makes the attempts is in `call/repeat.rs`.
 
 use std::{
     collections::{BTreeMap, HashMap},

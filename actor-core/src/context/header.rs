@@ -21,7 +21,7 @@ pub struct Header {
     pub parent: Option<CallScope>,
     /// Behind a pointer, because the header is moved several times. `None` if no field is set.
     pub rare: Option<Arc<RareFields>>,
-    /// For how long after the deadline the caller waits for a method that has begun: see `nested.rs`.
+    /// For how long after the deadline the caller waits for a method that has begun: see `call/nested.rs`.
     pub overtime_ms: u32,
     /// `true` if the call goes on with a request that its actor has begun to serve: see `follow_up.rs`.
     pub is_follow_up: bool,

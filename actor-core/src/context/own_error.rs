@@ -58,7 +58,7 @@ impl<'a> OwnError<'a> {
         }
     }
 
-    /// Returns the error if it has one of the types that are sent in place of the declared one: see `error_form.rs`.
+    /// Returns the error if it has one of the types that are sent in place of the declared one: see `system/error_form.rs`.
     fn as_sent(self) -> Option<&'a dyn SentError> {
         if let Some(error) = self.value.downcast_ref::<TextError>() {
             return Some(error);

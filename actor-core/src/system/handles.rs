@@ -1,6 +1,7 @@
 //! The handles to an actor that systems, proxies and methods hold.
 //!
-//! Their methods are in `lifecycle/context.rs`, `call/target.rs`, `cell/local_actor.rs` and `cell/any_local.rs`.
+//! Their methods are in `target.rs`, `context_state.rs`, `cell/local_actor.rs` and `cell/any_local.rs`. What users call on a
+//! `Context` begins in `lifecycle/context.rs`.
 
 use std::{
     any::Any,

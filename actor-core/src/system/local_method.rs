@@ -1,6 +1,6 @@
 //! The arguments and replies of methods under `#[local]`, which meet every serialization requirement without a codec.
 //!
-//! They are never encoded: `call/local_only.rs` refuses each call that would need that, and the entries of such methods
+//! They are never encoded: `local_only.rs` refuses each call that would need that, and the entries of such methods
 //! in the dispatch tables decode nothing.
 
 use std::{any::Any, marker::PhantomData};

@@ -2,7 +2,7 @@
 //!
 //! Such an impl has two indexes: `__INDEX` among the parts of the actor's chain, and `__EXTENSION` among its further
 //! impls. Its tables end with those of the next further impl, and the own impl appends those of the first. That happens
-//! at compile time, so the runtime sees one table: see `system/extension.rs` of `actor-core`. `__START` is the position
+//! at compile time, so the runtime sees one table: see `call/extension.rs` of `actor-core`. `__START` is the position
 //! of this impl's first method in that table.
 
 use proc_macro2::TokenStream;

@@ -8,7 +8,7 @@
 //! lends references to entities that are not open to guests. A guest never releases those, so the node keeps asking
 //! whether the guest still has them.
 //!
-//! A stored result is decoded when it is repeated, so that its references can be lent again (`call/once.rs` of
+//! A stored result is decoded when it is repeated, so that its references can be lent again (`cell/once.rs` of
 //! `actor-core`).
 
 use std::{

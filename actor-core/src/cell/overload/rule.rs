@@ -3,7 +3,7 @@
 //! A mailbox serves its oldest call first. So under overload each call would begin just before its deadline, and be cut short.
 //!
 //! A call is *late* once it has waited for half of the time that it had on arrival. An actor is *behind* after a *miss*: a call that
-//! began late has missed its deadline, or a follow-up (`call/follow_up.rs`) has not got its turn in time. Calls that arrive from then
+//! began late has missed its deadline, or a follow-up (`context/follow_up.rs`) has not got its turn in time. Calls that arrive from then
 //! on are refused if they become late, except for follow-ups. While those miss, the others are refused sooner.
 //!
 //! A job that keeps some calls in flight never lets the queue run empty. To the actor it looks like an overload, although no call

@@ -7,7 +7,7 @@
 //!
 //! A call with a condition waits in the front's mailbox, where each worker looks for it between its jobs.
 //!
-//! `cloning/` is the pool that grows with its calls.
+//! `servers/cloning/` is the pool that grows with its calls.
 
 mod front;
 mod load;
