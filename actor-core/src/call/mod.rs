@@ -1,4 +1,19 @@
-//! Calls: futures that send nothing until they are awaited.
+//! The caller's side: references, and calls, which are futures that send nothing until they are awaited.
+//!
+//! | topic | files |
+//! |---|---|
+//! | references, also without their actor's type | `reference.rs`, `erased_ref.rs`, `when_local.rs` |
+//! | a call, from its first poll to its result | this file, `progress.rs`, `unawaited.rs` |
+//! | its options, and the time of nested calls | `options.rs`, `nested.rs` |
+//! | a local call that waits, or that polls its method | `queued.rs`, `polling.rs` |
+//! | one-way messages | `cast.rs` |
+//! | how another system sees a call, and how its calls end at their deadlines | `remote_call.rs`, `caller_types.rs`, `overdue.rs` |
+//! | a child that waits for another node | `remote_wait.rs` |
+//! | calls that are repeated, and take effect once | `repeat.rs`, `arguments.rs`, `fingerprint.rs` |
+//! | passing a call on to an actor of any type | `forward.rs` |
+//! | one dispatch table from several impls | `extension.rs` |
+//! | groups of actors | `group.rs`, `start_joins.rs` |
+//! | references in the messages of `prost`, and why a node refuses them | `proto_ref.rs` |
 
 pub(crate) mod arguments;
 mod caller_types;

@@ -7,6 +7,35 @@
 //!
 //! Only `typed_actor.rs` and parts of `access.rs`, `work.rs`, `job.rs`, `execute.rs` and `implementation.rs` know the
 //! actor's type.
+//!
+//! | topic | files |
+//! |---|---|
+//! | the cell, and why no message is lost when the holder of the state changes | `actor_cell.rs`, `mailbox.rs`, `options.rs` |
+//! | how the cell reaches its actor, also through a protocol | `state.rs`, `typed_actor.rs`, `implementation.rs` |
+//! | the methods of the handles to a local actor | `local_actor.rs`, `any_local.rs` |
+//! | how a call arrives, also from another node | `any_call.rs`, `admission.rs`, `enqueue.rs`, `execute.rs` |
+//! | queued calls and messages | `job.rs`, `work.rs`, `parts.rs` |
+//! | methods on their caller's task | `direct.rs`, `caller_polled.rs` |
+//! | where other methods run | `scheduling.rs`, `activity.rs`, `ready.rs`, `task.rs` |
+//! | how a method begins, alone or beside others | `begin.rs`, `interleaving.rs` |
+//! | a running method, and what it passes on to its own calls | `running_job.rs`, `pending_job.rs`, `named.rs` |
+//! | where a result goes | `result_to.rs`, `reply_cell.rs`, `pending_reply.rs`, `peer_answer.rs`, `delegating.rs` |
+//! | the results of calls that take effect once | `once.rs`, `recorder.rs` |
+//! | the time of nested calls, and methods whose callers have left | `overtime.rs`, `abandoned.rs` |
+//! | which calls an overloaded actor refuses, and how that is logged | `overload/` |
+//! | the calls of a cloned server, each of which has at most one task | `cloned_call.rs`, `clones.rs` |
+//!
+//! # The end of an actor
+//! | topic | files |
+//! |---|---|
+//! | requests to stop, and the method under `#[on_stop]` | `stopping.rs`, `stop_hook.rs`, `end_errors.rs` |
+//! | what an end waits for, and how a shutdown waits for an end | `remains.rs`, `final_state.rs`, `plain_ends.rs`, `resigned.rs` |
+//! | the count of the program's references | `references.rs`, `counted.rs` |
+//! | which children a parent waits for | `children.rs`, `released.rs` |
+//! | watchers and linked actors | `end_listeners.rs`, `links.rs`, `link_kind.rs` |
+//! | why an actor's own timers and streams do not keep it alive | `input_calls.rs` |
+//! | actors that go on after a panic | `panics.rs` |
+//! | the memory of ended actors, for the next ones | `spare.rs` |
 
 pub(crate) mod abandoned;
 pub(crate) mod access;

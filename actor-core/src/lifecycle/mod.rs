@@ -1,4 +1,17 @@
 //! The life of an actor: its context, start, hooks, timers, links, restart and end.
+//!
+//! | topic | files |
+//! |---|---|
+//! | spawning, and references that exist before their actors | `spawn.rs`, `options.rs`, `reserved.rs` |
+//! | constructors, also for other nodes | `start.rs`, `construct.rs` |
+//! | what a method asks of its context | `context.rs` |
+//! | the start hook, monitors and links | `hooks.rs`, `link.rs` |
+//! | streams, futures and timers that call an actor | `inputs.rs`, `timers.rs` |
+//! | tasks that end with their actor | `tasks.rs`, `main_task.rs` |
+//! | what restarts and pools share | `restart_state.rs`, `start_gate.rs` |
+//! | ending an actor at once | `kill.rs` |
+//! | the stages of a shutdown, how it follows the accepted work, and its order | `shutdown.rs`, `draining.rs`, `stop_order.rs` |
+//! | the methods, constructors and state on which other versions depend | `interface.rs` |
 
 pub(crate) mod construct;
 pub(crate) mod context;

@@ -7,6 +7,10 @@
 //! A factor in brackets is what the mechanism gains in that row of the benchmarks: the rate with it over the rate without it, as the
 //! median of 15 pairs of runs. A mechanism for speed has to gain a tenth in some row, or keep a promise.
 //!
+//! # What a system provides
+//! - `executor` is the trait through which this folder reaches an actor system's tasks and timers.
+//! - `settings` has the limits of the local runtime, and holds the system's run queue.
+//!
 //! # Where work runs
 //! - `estimate` measures the run times of methods, to know which ones are short. Actors share that (11.5 in `savina-fibonacci`).
 //! - `inline` lets a short method run on its caller's task, which saves a message and a task switch.
@@ -33,7 +37,9 @@
 //! # Time
 //! - `tick` is one timer for all calls that wait briefly, in place of a timer for each (1.2 in `grid/ask/64/8/backend`).
 //! - `coarse_clock` is cheap enough for each method to note when it began, so that stuck ones can be listed.
+//! - `deadline` waits for a deadline: first with the tick, and then with a timer.
 //! - `alarm` provides timers for threads without a runtime.
+//! - `calendar` reads the wall clock, for reminders and repeated calls.
 //!
 //! # Runtimes and ends
 //! - `actor_runtime` remembers the runtime of each actor, for systems that keep none themselves.

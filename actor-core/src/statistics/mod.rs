@@ -1,4 +1,13 @@
 //! What an actor system knows about its calls and actors: counters, latencies, and the latest failures and exits.
+//!
+//! | topic | files |
+//! |---|---|
+//! | the counters of each thread | `table.rs`, `thread.rs` |
+//! | latencies, and failures by their type of error | `latency.rs`, `durations.rs`, `errors.rs` |
+//! | which types of actors call which others | `flows.rs` |
+//! | the latest failures and exits | `recent.rs` |
+//! | what actors and supervisors are doing | `actor_state.rs`, `supervisors.rs` |
+//! | overloaded actors, and methods whose callers have left | `overloads.rs`, `abandoned_calls.rs` |
 
 pub(crate) mod abandoned_calls;
 pub(crate) mod actor_state;

@@ -1,4 +1,28 @@
 //! The trait of actor systems. The files beside this one define what it names: actors, their handles, and their methods.
+//!
+//! This folder and `cell/` import each other: a handle points to a cell, and a cell calls its system.
+//!
+//! | topic | files |
+//! |---|---|
+//! | actors, their methods and their dispatch tables | `actor.rs`, `method.rs`, `entry.rs`, `constructor.rs`, `cloned_server.rs` |
+//! | handles, the target of a proxy, and the future of an end | `handles.rs`, `target.rs`, `context_state.rs`, `termination.rs` |
+//! | arguments and results | `encoding.rs`, `any_result.rs`, `delegated.rs`, `packed.rs`, `stream_arguments.rs` |
+//! | what only a node does, and the defaults of optional abilities | `internals.rs`, `abilities.rs` |
+//! | what the scheduler gets of a system | `executor.rs` |
+//! | the spans of calls, and the log of dead letters | `spans.rs`, `dead_letter_log.rs` |
+//! | the names of entities' types, and where an entity runs | `kind.rs`, `presence.rs` |
+//!
+//! The macro sees no types, so its code asks the compiler through these traits:
+//!
+//! | topic | files |
+//! |---|---|
+//! | the methods of further impls and of protocols on one reference | `chain.rs`, `bare.rs` |
+//! | protocols, and the instances of generic ones | `protocol.rs`, `instance.rs` |
+//! | the bounds that users name for generic callers | `bounds.rs` |
+//! | a `fn` for a protocol's `async fn` | `answer.rs` |
+//! | errors that cannot be encoded, and the codes of errors | `error_form.rs`, `error_rules.rs` |
+//! | methods under `#[local]` | `local_method.rs`, `local_only.rs` |
+//! | checks with messages for users, and cheap proofs of `Send` | `assertions.rs`, `thread_safety.rs` |
 
 pub(crate) mod abilities;
 mod actor;
