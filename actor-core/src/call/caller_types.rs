@@ -6,7 +6,7 @@
 use crate::{ActorSystem, DecodeContext, MethodInfo, MethodTypes, SystemError};
 
 /// Describes this program's version of a method.
-pub(crate) fn describe(system: &impl ActorSystem, method: &MethodInfo, types: MethodTypes) -> String {
+pub(super) fn describe(system: &impl ActorSystem, method: &MethodInfo, types: MethodTypes) -> String {
     let structure = types.structure(&DecodeContext::new(system.clone()));
     format!("{structure:x} {}", method.signature())
 }

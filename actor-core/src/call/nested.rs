@@ -12,7 +12,7 @@ use crate::{CallScope, Header, Outcome, Settings, SystemError, context::nested_c
 
 /// Makes the header of a call of `caller`, whose own timeout is `own`. Fails if no time is left, or if the chain of calls is too long.
 #[inline(never)]
-pub(crate) fn open(
+pub(super) fn open(
     caller: CallScope,
     own: Duration,
     ends_at_deadline: &dyn Fn() -> bool,

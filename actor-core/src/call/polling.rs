@@ -22,7 +22,7 @@ pub(super) struct PollingCall<'a, S: ActorSystem> {
 }
 
 impl<'a, S: ActorSystem> PollingCall<'a, S> {
-    pub(crate) fn new(actor: &'a ActorCell<S>, number: u64) -> Self {
+    pub(super) fn new(actor: &'a ActorCell<S>, number: u64) -> Self {
         Self { actor, number: Some(number), queued: None }
     }
 

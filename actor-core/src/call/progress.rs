@@ -61,8 +61,8 @@ enum StartMode {
 
 /// A call during one poll.
 pub(super) struct Progress<'a, 'poll, S: ActorSystem> {
-    pub(crate) call: &'poll mut dyn AnyCall<S>,
-    pub(crate) method: &'static MethodFacts,
+    pub(super) call: &'poll mut dyn AnyCall<S>,
+    pub(super) method: &'static MethodFacts,
     pub(super) info: &'static MethodInfo,
     pub(super) callee: Callee<'a, S>,
     pub(super) options: &'poll mut CallOptions,

@@ -50,7 +50,7 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
 
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
-    pub(crate) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
+    pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
         Self {
             reply,
             actor,

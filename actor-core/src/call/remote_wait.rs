@@ -14,7 +14,7 @@ use crate::{
 
 /// Returns a call to another node that keeps `wait` until it ends.
 #[inline]
-pub(crate) fn keep_wait<S: ActorSystem>(call: Awaited<'_, S>, wait: Option<Arc<Wait>>) -> Awaited<'_, S> {
+pub(super) fn keep_wait<S: ActorSystem>(call: Awaited<'_, S>, wait: Option<Arc<Wait>>) -> Awaited<'_, S> {
     match wait {
         Some(wait) => Box::pin(CallOfChild { call, _wait: wait }),
         None => call,

@@ -1,4 +1,4 @@
-//! The kinds of links between actors, and the end of which a link reports.
+//! The kinds of links between actors, and an actor's end as a link reports it.
 
 use crate::{Exit, ExitReason, Terminated};
 

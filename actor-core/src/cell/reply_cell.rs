@@ -63,7 +63,6 @@ enum ReplyStage {
     Queued,
     Running,
     /// The job runs, or has run. Its result is not delivered yet.
-    #[cfg_attr(not(feature = "entities"), expect(dead_code))]
     Held,
     Done,
     /// The caller has taken the result, or has given up.

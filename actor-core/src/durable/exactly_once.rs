@@ -23,7 +23,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// This is for entities: the call has a number, which an entity stores with its state, together with the result.
     /// For other actors, the call is repeated only if it was not executed.
     ///
-    /// If the entity's store fails until the deadline, the call fails with [`SystemError::Storage`]. A call that may
+    /// If the entity's store fails until the deadline, the call fails with [`SystemError::Storage`](crate::SystemError::Storage). A call that may
     /// have run is repeated for at most an hour, because an entity does not keep results forever. It then fails with the
     /// outcome `Unknown`. That hour includes the time in which the machine sleeps, and any jump of its clock.
     ///
@@ -33,7 +33,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// A stored result keeps no actor alive. A reference in it works after a repetition if its actor still runs.
     ///
     /// After an upgrade, a stored result is converted to the new types. If it does not fit them, a repeated call fails
-    /// with [`SystemError::BadReply`], and does not run again.
+    /// with [`SystemError::BadReply`](crate::SystemError::BadReply), and does not run again.
     ///
     /// # Cancel safety
     /// If the future is dropped, the call is not sent again. It may have taken effect. A queued call stays in its mailbox
@@ -77,12 +77,12 @@ impl<M: Method<A>, A: ?Sized + Callable> ExactlyOnce<'_, M, A> {
     ///
     /// All calls of one entity with this key have one effect and return the same result, through any node and across
     /// crashes. An entity keeps each key for 24 hours. If it had no room for the result, a repetition does not run, and
-    /// fails with [`SystemError::BadReply`]. A method with `&self` changes nothing, so its key is not kept.
+    /// fails with [`SystemError::BadReply`](crate::SystemError::BadReply). A method with `&self` changes nothing, so its key is not kept.
     ///
-    /// The call fails with [`SystemError::BadArguments`] if the key is empty, if the actor is not an entity, or if the
+    /// The call fails with [`SystemError::BadArguments`](crate::SystemError::BadArguments) if the key is empty, if the actor is not an entity, or if the
     /// key was used by another [user](crate::Context::user), for another method or with other arguments. The order of a
     /// map or a `HashSet` does not count there.
-    /// It fails with [`SystemError::Overloaded`] if the entity has a million keys of its user: see `Entities::keys_max`.
+    /// It fails with [`SystemError::Overloaded`](crate::SystemError::Overloaded) if the entity has a million keys of its user: see `Entities::keys_max`.
     ///
     /// An entity has room for 32 MiB of results, or 256 KiB in a store without entries. Beyond that, it removes the
     /// oldest results of the user whose results take the most room, but still remembers their keys.

@@ -1,6 +1,6 @@
 //! The runtimes on which actors were spawned, for systems that do not keep one themselves.
 //!
-//! The default of [`ActorSystem::execute`](crate::ActorSystem::execute) uses the current runtime, and a plain thread has none. So each actor remembers the
+//! The default of `ActorSystem::execute` uses the current runtime, and a plain thread has none. So each actor remembers the
 //! runtime that has spawned it, and enters that before it starts a task.
 //!
 //! All systems with the defaults share one `Settings`, so the core cannot keep their state there. A node has its

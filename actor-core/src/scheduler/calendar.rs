@@ -1,4 +1,4 @@
-//! The time on the calendar, which follows a clock that a test has paused.
+//! The wall clock, which follows the virtual time of a paused runtime.
 
 use std::time::{Duration, SystemTime};
 

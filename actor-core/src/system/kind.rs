@@ -1,4 +1,4 @@
-//! The kinds of entities: the names of their types, under which they are stored and found.
+//! The kinds of entities: the names of their types, under which they are stored and found, and their states.
 
 use std::{
     any::{TypeId, type_name},
