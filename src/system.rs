@@ -13,7 +13,7 @@
 //! | receiving a call | [`InvocationDecoder`], [`execute_distributed_target`], [`ResultHandler`], [`encode_result`], [`Permit`] |
 //! | the origin of a call | [`CallScope`], [`ChainLink`], [`Peer`], [`TraceParent`] |
 //! | encodings | [`Codec`], [`Postcard`], [`Protobuf`], [`ProtoRef`], [`EncodeBuffer`], [`Segments`], [`DecodeContext`], [`DecodeLimits`], [`Schema`] |
-//! | remote references and links | [`Hold`], [`LinkSignal`] |
+//! | remote references, links and streams | [`Hold`], [`LinkSignal`], [`serve_pull`] |
 //! | starting actors on other nodes | [`SpawnSystem`], [`Spawn`], [`Started`], [`Orphan`], [`Constructor`], [`Constructed`], [`ConstructorEntry`], [`Pace`] |
 //! | restarts and entities | [`RestartableActor`], [`EntitySystem`], [`OnceNumbers`] |
 //! | full mailboxes | [`Overflowed`], [`Decide`], [`Transform`] |
@@ -34,8 +34,8 @@ pub use actor_core::{
     Overflowed, Pace, Parameter, Peer, Permit, Postcard, Protocol, ProtocolContext, Proxy, ReminderHandler, RemoteCall,
     Reply, RequirementOf, RestartableActor, ResultHandler, Returned, Schema, Segments, Settings, Spawn, SpawnSystem,
     Started, Statistics, Target, TerminationHandler, ThrownOf, TraceParent, Transform, ValueOf, WeakAnyLocal,
-    WeakLocal, encode_result, execute_distributed_target, reserve, shutdown, spawn, spawn_cloned, spawn_cloned_with,
-    spawn_pool, spawn_pool_with, spawn_with, try_spawn_with,
+    WeakLocal, encode_result, execute_distributed_target, reserve, serve_pull, shutdown, spawn, spawn_cloned,
+    spawn_cloned_with, spawn_pool, spawn_pool_with, spawn_with, try_spawn_with,
 };
 #[cfg(feature = "protobuf")]
 pub use actor_core::{ProtoRef, Protobuf};

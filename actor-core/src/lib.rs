@@ -87,6 +87,7 @@ pub use self::{
         LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport, Supervisors,
         actor_state::{ActorState, RunningCall, WaitingJob},
     },
+    streams::stream_end::serve_pull,
     system::{
         ActorSystem, AnyLocal, Callable, Context, DecoderOf, DistributedActor, Ending, Entry, FailureOf, HandlerOf,
         Hold, IdOf, Local, Proxy, RequirementOf, Target, WeakAnyLocal, WeakLocal,

@@ -77,17 +77,6 @@ impl MethodParts {
 }
 
 impl MethodInfo {
-    /// The only method of the actors by which streams travel on other systems than a node. No list of methods has it.
-    #[doc(hidden)]
-    pub const OF_STREAMS: &'static Self = &Self::new(MethodParts {
-        name: "distributed_actor::StreamEnd::receive",
-        module: "distributed_actor",
-        actor: "StreamEnd",
-        method: "receive",
-        signature: "fn receive(&self)",
-        ..MethodParts::BLANK
-    });
-
     #[doc(hidden)]
     #[must_use]
     pub const fn new(parts: MethodParts) -> Self {
@@ -182,7 +171,7 @@ impl MethodInfo {
     /// found.
     #[must_use]
     pub fn find(name: &str) -> Option<&'static Self> {
-        Self::all().chain([Self::OF_STREAMS]).find(|info| info.name() == name)
+        Self::all().find(|info| info.name() == name)
     }
 
     /// Returns all distributed methods of this binary, in no particular order. Those under `#[local]` are not among them.

@@ -10,5 +10,5 @@
 
 #![allow(clippy::unwrap_used, reason = "only locks are unwrapped, and no code panics while it holds one")]
 
-// The program has a file of its own, because the tests include it, too.
+// The program has files of its own, because the tests include them, too.
 include!("station.rs");

@@ -2,10 +2,7 @@ use std::{
     any::type_name,
     collections::{BTreeMap, HashMap},
     convert::Infallible,
-    env,
-    error::Error,
     hash::{BuildHasher, RandomState},
-    process::Stdio,
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering},
@@ -14,21 +11,19 @@ use std::{
 };
 
 use distributed_actor::{
-    ActorId, ActorRef, Bytes, CallError, CancelToken, DeadLetter, NodeId, Outcome, SystemError, distributed_actor,
-    error::{CodecError, NetworkError},
+    ActorId, Bytes, CallError, CancelToken, DeadLetter, NodeId, Outcome, SystemError, distributed_actor,
+    error::CodecError,
     system::{
         ActorSystem, AnyLocal, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer, Hold,
         InvocationDecoder, InvocationEncoder, Local, MethodInfo, Postcard, RemoteCall, Reply, ResultHandler,
-        WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target, spawn,
+        WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target, serve_pull,
     },
 };
 use serde::{Deserialize, Serialize};
 use tokio::{
-    io::{self, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, BufWriter},
-    net::{TcpListener, TcpStream},
-    process::Command,
+    io::{self, AsyncRead, BufReader},
     sync::{mpsc, oneshot},
-    time::{sleep, timeout},
+    time::sleep,
 };
 
 #[derive(Clone)]
@@ -149,6 +144,13 @@ impl ActorSystem for Station {
         claim.holds.send(Frame::Claim(claim.number, *id)).ok()?;
         Some(Arc::new(claim))
     }
+
+    async fn remote_pull(&self, source: &ActorId, request: Bytes) -> Result<Bytes, SystemError> {
+        let connection = self.connection_to(source)?;
+        let number = self.fresh_number();
+        let response = connection.send(number, "pull", Frame::Pull(number, *source, request))?.await;
+        Ok(response?.unwrap_or_default())
+    }
 }
 
 const LOAN_TIME: Duration = Duration::from_secs(10);
@@ -224,9 +226,9 @@ impl Station {
 impl Station {
     async fn call<R: Reply<Postcard>>(&self, request: Request) -> Result<R::Value, CallError<R::Error>> {
         let connection = self.connection_to(&request.actor)?;
-        let method = request.method.as_str().into();
+        let method: Box<str> = request.method.as_str().into();
         let _guard = CancelOnDrop { connection: &connection, number: request.number };
-        let response = connection.send(request)?.await;
+        let response = connection.send(request.number, &method, Frame::Request(request))?.await;
 
         let context = DecodeContext::new(self.clone());
         let decoded = match response? {
@@ -252,7 +254,8 @@ impl Drop for CancelOnDrop<'_> {
 impl Station {
     async fn cast(&self, request: Request) -> Result<(), SystemError> {
         let connection = self.connection_to(&request.actor)?;
-        let receipt = connection.send(request)?;
+        let method = request.method.clone();
+        let receipt = connection.send(request.number, &method, Frame::Request(request))?;
         if connection.is_crowded() { receipt.await.map(drop) } else { Ok(()) }
     }
 }
@@ -332,8 +335,6 @@ impl Station {
     }
 }
 
-const FRAME_LENGTH_MAX: usize = 1024 * 1024;
-
 #[derive(Serialize, Deserialize)]
 enum Frame {
     Request(Request),
@@ -341,98 +342,10 @@ enum Frame {
     Cancel(u64),
     Claim(u64, ActorId),
     Release(u64),
+    Pull(u64, ActorId, Bytes),
 }
 
-impl Frame {
-    fn encode(&self) -> Result<Bytes, Box<str>> {
-        let mut buffer = EncodeBuffer::new();
-        Postcard::encode(self, &mut buffer).map_err(|why| why.to_string())?;
-        let bytes = buffer.into_bytes();
-        Self::check_length(bytes.len())?;
-        Ok(bytes)
-    }
-
-    async fn read(input: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
-        let length = input.read_u32().await? as usize;
-        Self::check_length(length).map_err(io::Error::other)?;
-        let mut bytes = vec![0; length];
-        input.read_exact(&mut bytes).await?;
-        Postcard::decode(&mut bytes.into(), &DecodeContext::new(())).map_err(io::Error::other)
-    }
-
-    fn check_length(length: usize) -> Result<(), String> {
-        if length > FRAME_LENGTH_MAX {
-            return Err(format!("the frame takes {length} bytes, and the limit is {FRAME_LENGTH_MAX}"));
-        }
-        Ok(())
-    }
-}
-
-const PENDING_MAX: usize = 1024;
-/// Room for requests, their cancellations, cancellations that came too late, and responses to the peer.
-const OUTBOX_LENGTH: usize = 4 * PENDING_MAX;
-
-struct Connection {
-    peer: NodeId,
-    outbox: mpsc::Sender<Bytes>,
-    /// Claims and releases must not be refused, so they bypass the outbox.
-    holds: mpsc::UnboundedSender<Frame>,
-    /// This station's requests to the peer.
-    pending: Mutex<HashMap<u64, oneshot::Sender<Response>>>,
-    /// The peer's calls to this station.
-    running: Mutex<HashMap<u64, CancelToken>>,
-}
-
-impl Connection {
-    /// Queues a request at once, and returns the future of its response.
-    fn send(&self, request: Request) -> Result<impl Future<Output = Response>, SystemError> {
-        let number = request.number;
-        let method = request.method.as_str().into();
-        let frame = Frame::Request(request).encode().map_err(|why| SystemError::Unencodable { method, why })?;
-
-        let mut pending = self.pending.lock().unwrap();
-        if self.outbox.is_closed() {
-            return Err(SystemError::UnknownNode { node: self.peer });
-        }
-        if pending.len() >= PENDING_MAX || self.outbox.try_send(frame).is_err() {
-            return Err(SystemError::Overloaded { what: format!("too many requests wait for {}", self.peer).into() });
-        }
-        let (reply, response) = oneshot::channel();
-        pending.insert(number, reply);
-        Ok(async { response.await.unwrap_or(Err(SystemError::Cancelled)) })
-    }
-
-    fn cancel(&self, number: u64) {
-        if self.pending.lock().unwrap().contains_key(&number)
-            && let Ok(frame) = Frame::Cancel(number).encode()
-        {
-            let _ = self.outbox.try_send(frame);
-        }
-    }
-
-    fn is_crowded(&self) -> bool {
-        self.pending.lock().unwrap().len() > PENDING_MAX / 2
-    }
-}
-
-async fn write_frames(
-    output: impl AsyncWrite + Unpin,
-    mut outbox: mpsc::Receiver<Bytes>,
-    mut holds: mpsc::UnboundedReceiver<Frame>,
-) -> io::Result<Infallible> {
-    let mut output = BufWriter::new(output);
-    loop {
-        let frame = tokio::select! {
-            frame = outbox.recv() => frame.ok_or(io::ErrorKind::BrokenPipe)?,
-            Some(frame) = holds.recv() => frame.encode().map_err(|why| io::Error::other(&*why))?,
-        };
-        output.write_u32(frame.len() as u32).await?;
-        output.write_all(&frame).await?;
-        if outbox.is_empty() && holds.is_empty() {
-            output.flush().await?;
-        }
-    }
-}
+include!("connection.rs");
 
 impl Station {
     async fn read_frames(&self, input: impl AsyncRead + Unpin, connection: &Arc<Connection>) -> io::Result<Infallible> {
@@ -441,15 +354,8 @@ impl Station {
         let mut claimed = HashMap::new();
         loop {
             match Frame::read(&mut input).await? {
-                Frame::Request(request) => {
-                    let place = connection.outbox.clone().try_reserve_owned();
-                    let place = place.map_err(|_| io::Error::other("the peer has sent too many requests"))?;
-                    if request.is_one_way {
-                        self.receive_message(request, place);
-                    } else {
-                        self.receive_call(request, place, connection.clone());
-                    }
-                }
+                Frame::Request(request) if request.is_one_way => self.receive_message(request, connection.reserve()?),
+                Frame::Request(request) => self.receive_call(request, connection.reserve()?, connection.clone()),
                 Frame::Response(number, response) => {
                     let Some(reply) = connection.pending.lock().unwrap().remove(&number) else { continue };
                     let _ = reply.send(response);
@@ -462,6 +368,7 @@ impl Station {
                     claimed.insert(number, self.end_loan(id).or_else(|| self.actor(&id).ok()));
                 }
                 Frame::Release(number) => drop(claimed.remove(&number)),
+                Frame::Pull(number, id, request) => self.receive_pull(number, id, &request, connection.reserve()?),
             }
         }
     }
@@ -499,43 +406,15 @@ impl Station {
             }
         });
     }
-}
 
-const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
-
-impl Station {
-    async fn connect(&self, stream: impl AsyncRead + AsyncWrite + Send + 'static) -> io::Result<()> {
-        let (mut input, mut output) = io::split(stream);
-        output.write_u128(self.id.to_bits()).await?;
-        output.flush().await?;
-        let peer = NodeId::from_bits(timeout(HANDSHAKE_TIME_MAX, input.read_u128()).await??);
-
-        let mut peers = self.peers.lock().unwrap();
-        if peers.contains_key(&peer) {
-            return Err(io::Error::other(format!("station {peer} is already connected")));
-        }
-        let (outbox, frames) = mpsc::channel(OUTBOX_LENGTH);
-        let (holds, hold_frames) = mpsc::unbounded_channel();
-        let connection =
-            Arc::new(Connection { peer, outbox, holds, pending: Mutex::default(), running: Mutex::default() });
-        peers.insert(peer, connection.clone());
-
-        let station = self.clone();
+    fn receive_pull(&self, number: u64, source: ActorId, request: &[u8], place: mpsc::OwnedPermit<Bytes>) {
+        let reply = self.actor(&source).map(|source| serve_pull(source, request));
         tokio::spawn(async move {
-            let Err(why) = tokio::select! {
-                ended = station.read_frames(input, &connection) => ended,
-                ended = write_frames(output, frames, hold_frames) => ended,
-            };
-            // The outbox has closed with the writer, so no further request can become pending.
-            station.peers.lock().unwrap().remove(&peer);
-            for (_, reply) in connection.pending.lock().unwrap().drain() {
-                let _ = reply.send(Err(SystemError::Network(NetworkError::new(peer, why.to_string()))));
-            }
-            for (_, token) in connection.running.lock().unwrap().drain() {
-                token.cancel();
+            let response = async { reply?.await.map(Ok) }.await;
+            if let Ok(frame) = Frame::Response(number, response).encode() {
+                place.send(frame);
             }
         });
-        Ok(())
     }
 }
 
@@ -550,53 +429,7 @@ impl Counter {
     }
 }
 
-async fn run_server() -> Result<(), Box<dyn Error>> {
-    let station = Station::new();
-    let counter = spawn(&station, Counter(0));
-    let listener = TcpListener::bind("127.0.0.1:0").await?;
-    println!("{} {}", listener.local_addr()?, counter.id());
-    loop {
-        let (stream, _) = listener.accept().await?;
-        let station = station.clone();
-        tokio::spawn(async move {
-            stream.set_nodelay(true)?;
-            station.connect(stream).await
-        });
-    }
-}
-
-async fn run_client(address: &str, id: &str) -> Result<(), Box<dyn Error>> {
-    let station = Station::new();
-    let stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
-    station.connect(stream).await?;
-    let counter = ActorRef::<Counter>::resolve(&station, id.parse()?)?;
-    for n in 1..=3 {
-        counter.add(n).cast().await?;
-    }
-    println!("1 + 2 + 3 + 4 = {}", counter.add(4).await?);
-    Ok(())
-}
-
-#[tokio::main]
-async fn main() -> Result<(), Box<dyn Error>> {
-    let arguments: Vec<String> = env::args().skip(1).collect();
-    match arguments.as_slice() {
-        [] => run_both().await,
-        [role] if role == "server" => run_server().await,
-        [role, address, id] if role == "client" => run_client(address, id).await,
-        _ => Err("expected no arguments, `server`, or `client ADDRESS ID`".into()),
-    }
-}
-
-async fn run_both() -> Result<(), Box<dyn Error>> {
-    let mut server =
-        Command::new(env::current_exe()?).arg("server").stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
-    let output = server.stdout.take().ok_or("the server's output is not piped")?;
-    let line = BufReader::new(output).lines().next_line().await?.unwrap_or_default();
-    let (address, id) = line.split_once(' ').ok_or("the server ended before it was ready")?;
-    run_client(address, id).await
-}
+include!("program.rs");
 
 #[cfg(test)]
 mod contract {

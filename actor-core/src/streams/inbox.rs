@@ -1,54 +1,111 @@
-//! Takes the calls of a stream's actor to the task of its end.
+//! Admits the requests of a stream's reader, and takes its pulls to the task of the source.
 
-use std::{collections::BTreeMap, sync::Mutex};
+use std::{collections::BTreeMap, future::ready, sync::Mutex};
 
 use actor_wire::lock;
-use tokio::sync::mpsc;
+use bytes::Bytes;
+use tokio::sync::{mpsc, oneshot};
 
-use super::message::{Answer, Request};
-use crate::Header;
+use super::{
+    address::Secret,
+    message::{Action, Part, Pull, Request, Response, encode},
+};
+use crate::{BoxFuture, Postcard, SystemError};
 
-/// The two ends take turns, so a second request can wait only while the first one is being answered.
+/// A reader pulls one part at a time, so a second pull waits only if a system has repeated the first.
 const LENGTH_MAX: usize = 2;
 
-/// The open inboxes, by their keys. A call finds only the cell of its actor, which has no place for one.
-static INBOXES: Mutex<BTreeMap<usize, mpsc::Sender<Request>>> = Mutex::new(BTreeMap::new());
+/// The open inboxes, by their keys. A request finds only the cell of its actor, which has no place for one.
+static INBOXES: Mutex<BTreeMap<usize, Entrance>> = Mutex::new(BTreeMap::new());
 
-/// The way to the task of one end.
-pub(crate) struct Requests(mpsc::Sender<Request>);
-
-impl Requests {
-    pub(super) fn channel() -> (Self, mpsc::Receiver<Request>) {
-        let (sender, receiver) = mpsc::channel(LENGTH_MAX);
-        (Self(sender), receiver)
-    }
+struct Entrance {
+    secret: Secret,
+    /// The reader whose request has come first.
+    reader: Option<u64>,
+    pulls: mpsc::Sender<PendingPull>,
 }
 
-/// Takes requests under a key, until it is dropped.
+pub(super) struct PendingPull {
+    pub(super) pull: Pull,
+    pub(super) reply: oneshot::Sender<Result<Part, SystemError>>,
+}
+
+/// Takes pulls under a key, until it is dropped.
 pub(super) struct Inbox {
     key: usize,
+    pulls: mpsc::Receiver<PendingPull>,
 }
 
 impl Inbox {
-    pub(super) fn open(key: usize, Requests(sender): Requests) -> Self {
-        lock(&INBOXES).insert(key, sender);
-        Self { key }
+    pub(super) fn open(key: usize, secret: Secret) -> Self {
+        let (sender, pulls) = mpsc::channel(LENGTH_MAX);
+        lock(&INBOXES).insert(key, Entrance { secret, reader: None, pulls: sender });
+        Self { key, pulls }
     }
 
-    /// Passes on the call with this header. Dropping `answer` fails the call, if the inbox is closed or full.
-    pub(super) fn deliver(key: usize, header: &Header, answer: Answer) {
-        let sender = lock(&INBOXES).get(&key).cloned();
-        if let Some(sender) = sender
-            && let Some(request) = Request::read(header, answer)
-        {
-            let _ = sender.try_send(request);
-        }
+    pub(super) async fn next(&mut self) -> Option<PendingPull> {
+        self.pulls.recv().await
     }
 }
 
 impl Drop for Inbox {
     fn drop(&mut self) {
-        // The last sender may drop requests, whose answers run the system's code. So it outlives the lock.
-        let _sender = lock(&INBOXES).remove(&self.key);
+        lock(&INBOXES).remove(&self.key);
     }
+}
+
+/// The actor for which a request has arrived.
+pub(super) trait Addressee {
+    /// Returns the key of the actor's inbox, whether it has one or not.
+    fn key(&self) -> usize;
+    /// Returns the error for an id that no actor has.
+    fn unknown(&self) -> SystemError;
+    fn stop(&self);
+}
+
+/// Delivers a request at once, and returns the future of its reply.
+pub(super) fn deliver(actor: &dyn Addressee, request: &[u8]) -> BoxFuture<'static, Result<Bytes, SystemError>> {
+    match admit(actor, request) {
+        Ok((Action::Pull(pull), pulls)) => Box::pin(enqueue(pull, &pulls)),
+        Ok((Action::Close, _)) => {
+            actor.stop();
+            Box::pin(ready(Ok(encode(&Response::Closed))))
+        }
+        Err(error) => Box::pin(ready(Err(error))),
+    }
+}
+
+/// Admits only the stream's first reader. A request without the secret changes nothing, and does not learn that the actor exists.
+fn admit(actor: &dyn Addressee, request: &[u8]) -> Result<(Action, mpsc::Sender<PendingPull>), SystemError> {
+    let Ok(Request { secret, reader, action }) = Postcard::read_own(request) else { return Err(actor.unknown()) };
+    let mut inboxes = lock(&INBOXES);
+    let Some(entrance) = inboxes.get_mut(&actor.key()).filter(|entrance| entrance.secret.matches(secret)) else {
+        // Printing the id runs the system's code.
+        drop(inboxes);
+        return Err(actor.unknown());
+    };
+    if *entrance.reader.get_or_insert(reader) != reader {
+        return Err(refusal("the stream has another reader"));
+    }
+    Ok((action, entrance.pulls.clone()))
+}
+
+fn enqueue(pull: Pull, pulls: &mpsc::Sender<PendingPull>) -> impl Future<Output = Result<Bytes, SystemError>> + use<> {
+    let (reply, part) = oneshot::channel();
+    let is_full = matches!(pulls.try_send(PendingPull { pull, reply }), Err(mpsc::error::TrySendError::Full(_)));
+    async move {
+        if is_full {
+            return Err(SystemError::Overloaded { what: "too many pulls wait for a stream".into() });
+        }
+        let response = match part.await {
+            Ok(part) => Response::Part(part?),
+            Err(_) => Response::Closed,
+        };
+        Ok(encode(&response))
+    }
+}
+
+/// Returns the error for a request that has the secret, but breaks the rules.
+pub(super) fn refusal(why: &str) -> SystemError {
+    SystemError::BadArguments { method: "the pull of a stream".into(), why: why.into() }
 }

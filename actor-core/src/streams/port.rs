@@ -1,86 +1,57 @@
-//! One end of a stream, for code that does not know the type of its system.
+//! The system of a stream's end, for code that does not know its type.
 
 use std::{future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
 
 use actor_wire::Instant;
-use tokio::sync::{mpsc, oneshot};
+use bytes::Bytes;
+use tokio::sync::oneshot;
 
-use super::{
-    inbox::Requests,
-    message::{Message, Request},
-};
-use crate::{BoxFuture, CodecError, DecodeContext, Header, Hold, Outcome, Settings, SystemError};
+use super::message::SILENCE_MAX;
+use crate::{BoxFuture, CodecError, DecodeContext, Hold, Settings, SystemError};
 
-/// The timeout of the calls between the two ends, and so the time after which a silent peer counts as lost.
-pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// A system that can spawn the actor of an end.
-pub(crate) trait OpensPorts {
-    /// Spawns the actor, which drops `alive` when it ends. Returns the port, and the only reference to the actor.
-    fn open_port(&self, requests: Requests, alive: oneshot::Sender<()>) -> (Arc<dyn Port>, Hold);
-}
-
-/// The actor of an end, and its system. An *address* is the id of such an actor, as text.
-pub(crate) trait Port: OpensPorts + Send + Sync {
-    fn address(&self) -> Result<String, CodecError>;
-    /// Has the system keep the actor for the receiver of its address. Returns `false` if the system has no holds.
-    fn lend(&self) -> bool;
-    /// Does for the other end what the runtime does for any reference to a remote actor.
-    fn hold(&self, peer: &str) -> Result<Option<Hold>, CodecError>;
-    /// Calls the other end. Such a call always fails.
-    fn call<'a>(&'a self, peer: &'a str, header: Header) -> BoxFuture<'a, SystemError>;
-    fn stop(&self);
-    fn context(&self) -> DecodeContext;
+/// What both ends need of their system.
+pub(crate) trait Port: Send + Sync {
     fn settings(&self) -> &Settings;
     /// Returns `false` if there is no runtime for the task.
     fn execute(&self, task: BoxFuture<'static, ()>) -> bool;
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()>;
-}
 
-/// An end whose actor was just spawned.
-pub(super) struct OpenedPort {
-    pub(super) port: Arc<dyn Port>,
-    pub(super) actor: Hold,
-    pub(super) requests: mpsc::Receiver<Request>,
-    pub(super) ended: oneshot::Receiver<()>,
-}
+    /// Runs the work of an end on a task.
+    fn start(&self, work: BoxFuture<'static, ()>) -> Result<(), CodecError> {
+        if self.execute(work) {
+            return Ok(());
+        }
+        Err(CodecError::new("a stream needs a task, but this thread has no runtime"))
+    }
 
-impl OpenedPort {
-    pub(super) fn on(system: &dyn OpensPorts) -> Self {
-        let (sender, requests) = Requests::channel();
-        let (alive, ended) = oneshot::channel();
-        let (port, actor) = system.open_port(sender, alive);
-        Self { port, actor, requests, ended }
+    /// Returns how long a pull may take on this system.
+    fn pull_timeout(&self) -> Duration {
+        SILENCE_MAX.min(self.settings().call_timeout_max)
     }
 }
 
-/// Runs the work of an end on a task. The work and the actor end together.
-pub(super) fn start(
-    port: &Arc<dyn Port>,
-    ended: oneshot::Receiver<()>,
-    work: BoxFuture<'static, ()>,
-) -> Result<(), CodecError> {
-    let stopping = port.clone();
-    let stop = actor_wire::OnDrop(move || stopping.stop());
-    let task = async move {
-        let _stop = stop;
-        race(ended, work).await;
-    };
-    if port.execute(Box::pin(task)) {
-        return Ok(());
-    }
-    Err(CodecError::new("a stream needs a task, but this thread has no runtime"))
+/// A system that can spawn the actor of a source.
+pub(crate) trait OpensPorts {
+    /// Spawns the actor, which drops `alive` when it ends. Returns the port, and the only reference to the actor.
+    fn open_port(&self, alive: oneshot::Sender<()>) -> (Arc<dyn SourcePort>, Hold);
 }
 
-/// Sends a message to the other end. Returns the failure with which that call has ended, also if the message has arrived.
-pub(super) async fn send(port: &dyn Port, peer: &str, message: Message) -> SystemError {
-    let timeout = CALL_TIMEOUT.min(port.settings().call_timeout_max);
-    let header = Header { parent: message.to_scope(), ..Header::new(timeout) };
-    let overdue = port.sleep_until(header.end());
-    match race(port.call(peer, header), overdue).await {
-        Either::First(error) => error,
-        Either::Second(()) => SystemError::Deadline { after: timeout, outcome: Outcome::Unknown },
-    }
+/// The actor of a source, and its system.
+pub(crate) trait SourcePort: Port + OpensPorts {
+    fn encoded_id(&self) -> Result<Bytes, CodecError>;
+    /// Returns the key of the actor's inbox. No other actor gets that key while this port exists.
+    fn key(&self) -> usize;
+    /// Has the system keep the actor for the stream's receiver. Fails if the system cannot carry streams.
+    fn lend(&self) -> Result<(), CodecError>;
+    fn stop(&self);
+}
+
+/// A reader's system, and the id of the source's actor.
+pub(super) trait ReaderPort: Port {
+    /// Does for the source what the runtime does for any reference to a remote actor.
+    fn hold(&self) -> Option<Hold>;
+    fn send(&self, request: Bytes) -> BoxFuture<'_, Result<Bytes, SystemError>>;
+    fn context(&self) -> DecodeContext;
 }
 
 pub(super) enum Either<A, B> {

@@ -4,22 +4,27 @@ use std::{
     any::{Any, TypeId},
     cell::Cell,
     collections::BTreeMap,
+    fmt::Display,
     sync::{Arc, Mutex},
     task::{Context, Poll, ready},
 };
 
-use actor_wire::{after, lock, now};
+use actor_wire::{after, lock, now, runtime::random};
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    message::{BATCH_COUNT_MAX, BATCH_LENGTH_MAX, ITEM_LENGTH_MAX, Message, Part, Request, Summary},
-    port::{CALL_TIMEOUT, Either, OpenedPort, Port, race, send, start},
+    address::{Address, Secret},
+    message::{
+        Action, BATCH_COUNT_MAX, BATCH_LENGTH_MAX, ITEM_LENGTH_MAX, Part, Pull, Request, Response, SILENCE_MAX,
+        Summary, encode,
+    },
+    port::{Either, ReaderPort, race},
 };
-use crate::{CodecError, DecodeContext, Hold, NetworkError, Pauses, SystemError, catch_panic};
+use crate::{CodecError, DecodeContext, Hold, NetworkError, Outcome, Pauses, Postcard, SystemError, catch_panic};
 
-/// Opens a port, if a system of one type is decoding a message.
-type OpenInContext = fn() -> Option<OpenedPort>;
+/// Opens a port to the source with this encoded id, if a system of one type is decoding a message.
+type OpenInContext = fn(Bytes) -> Option<Result<Arc<dyn ReaderPort>, CodecError>>;
 
 /// The types of systems in this process. A `DecodeContext` has its system, but not as an `ActorSystem`.
 static SYSTEMS: Mutex<Vec<(TypeId, OpenInContext)>> = Mutex::new(Vec::new());
@@ -72,35 +77,25 @@ impl StreamReader {
     /// # Errors
     /// If there is no such message, the address is invalid, or there is no runtime.
     pub fn open(source: String, item_type: &'static str, decode: Decode) -> Result<Self, CodecError> {
+        let Address { secret, id } = Address::parse(&source)?;
         // The system's code runs without the lock.
         let systems = lock(&SYSTEMS).clone();
-        let opened = systems.iter().find_map(|(_, open)| open());
-        let OpenedPort { port, actor, requests, ended } = opened
-            .ok_or_else(|| CodecError::new("this stream can only be read by the actor system that has sent it"))?;
+        let Some(port) = systems.iter().find_map(|(_, open)| open(id.clone())).transpose()? else {
+            return Err(CodecError::new("this stream can only be read by the actor system that has sent it"));
+        };
         let mut context = port.context();
         if let Some(of_message) = DecodeContext::current() {
             context = context.with_limits(of_message.limits().clone());
         }
         let (is_decoding, decoded) = oneshot::channel();
         let arrivals = DecodeContext::of_scope::<Arrivals>().unwrap_or_default();
-        let puller = Puller {
-            _actor: actor,
-            _source_hold: arrivals.hold(&*port, &source, is_decoding)?,
-            address: port.address()?,
-            port: port.clone(),
-            requests,
-            source,
-            next_number: 0,
-            context,
-            item_type,
-            decode,
-        };
+        let hold = arrivals.hold(&*port, source, is_decoding);
+        let puller = Puller { port: port.clone(), secret, id: random(), next_number: 0, context, item_type, decode };
         let (sender, deliveries) = mpsc::channel(1);
-        let work = async move {
+        port.start(Box::pin(async move {
             let _ = decoded.await;
-            race(sender.closed(), puller.deliver(&sender)).await;
-        };
-        start(&port, ended, Box::pin(work))?;
+            puller.run(sender, hold).await;
+        }))?;
         Ok(Self { deliveries, end: None })
     }
 
@@ -111,7 +106,7 @@ impl StreamReader {
                 self.end = Some(Ok(()));
                 return Poll::Ready(end.err().map(Err));
             }
-            // The task ends early only with its actor or with its runtime.
+            // The task ends early only with its runtime.
             let cut_short = || Delivery { items: None, end: Some(Err(SystemError::ShuttingDown)) };
             let Delivery { items, end } = ready!(self.deliveries.poll_recv(cx)).unwrap_or_else(cut_short);
             self.end = end;
@@ -130,37 +125,31 @@ impl StreamReader {
 struct Arrivals(Mutex<BTreeMap<String, Arrival>>);
 
 struct Arrival {
-    hold: Option<Hold>,
+    hold: SharedHold,
     _is_decoding: oneshot::Sender<()>,
 }
 
+/// The hold of a source, which its readers in one message share.
+type SharedHold = Arc<Option<Hold>>;
+
 impl Arrivals {
-    /// Returns the hold of a source, which its readers share.
-    fn hold(
-        &self,
-        port: &dyn Port,
-        source: &str,
-        is_decoding: oneshot::Sender<()>,
-    ) -> Result<Option<Hold>, CodecError> {
-        let earlier = lock(&self.0).remove(source);
+    fn hold(&self, port: &dyn ReaderPort, source: String, is_decoding: oneshot::Sender<()>) -> SharedHold {
+        let earlier = lock(&self.0).remove(&source);
         let hold = match earlier {
             Some(earlier) => earlier.hold,
-            None => port.hold(source)?,
+            None => Arc::new(port.hold()),
         };
-        lock(&self.0).insert(source.into(), Arrival { hold: hold.clone(), _is_decoding: is_decoding });
-        Ok(hold)
+        lock(&self.0).insert(source, Arrival { hold: hold.clone(), _is_decoding: is_decoding });
+        hold
     }
 }
 
 /// The task that pulls batches. It decodes each at once, because the system keeps the actors of references in items only for
 /// a short time.
 struct Puller {
-    port: Arc<dyn Port>,
-    _actor: Hold,
-    address: String,
-    requests: mpsc::Receiver<Request>,
-    source: String,
-    _source_hold: Option<Hold>,
+    port: Arc<dyn ReaderPort>,
+    secret: Secret,
+    id: u64,
     next_number: u64,
     context: DecodeContext,
     item_type: &'static str,
@@ -168,8 +157,17 @@ struct Puller {
 }
 
 impl Puller {
+    /// Delivers batches until the stream ends, and closes the source if the reader is dropped before that.
+    async fn run(mut self, reader: mpsc::Sender<Delivery>, hold: SharedHold) {
+        let Either::First(()) = race(reader.closed(), self.deliver(&reader)).await else { return };
+        if let Some(_last_hold) = Arc::into_inner(hold) {
+            // If this fails, the source ends with its hold.
+            let _ = self.send(Action::Close).await;
+        }
+    }
+
     /// Pulls a batch whenever the reader has taken the one before.
-    async fn deliver(mut self, reader: &mpsc::Sender<Delivery>) {
+    async fn deliver(&mut self, reader: &mpsc::Sender<Delivery>) {
         while let Ok(place) = reader.reserve().await {
             let delivery = match self.pull_batch().await {
                 Ok((bytes, summary)) => self.decode_batch(bytes, summary),
@@ -198,17 +196,43 @@ impl Puller {
         }
     }
 
-    /// Once a part is there, the end of its pull is of no interest.
     async fn pull_part(&mut self) -> Result<Part, SystemError> {
         let number = self.next_number;
         self.next_number += 1;
-        let pulled = pull(&*self.port, &self.source, &self.address, number);
-        match race(receive_part(&mut self.requests, number), pulled).await {
-            Either::First(part) => part.ok_or(SystemError::ShuttingDown),
-            Either::Second(error @ SystemError::Network(_)) => Err(error),
-            Either::Second(error) => {
-                Err(SystemError::Network(NetworkError::without_node(format!("the stream has broken off: {error}"))))
+        let reply = self.pull(number).await.map_err(|error| match error {
+            SystemError::Network(_) => error,
+            error => broken_off(error),
+        })?;
+        match Postcard::read_own(&reply) {
+            Ok(Response::Part(part)) if part.number == number => Ok(part),
+            Ok(Response::Part(part)) => {
+                Err(broken_off(format_args!("expected part {number}, but got {}", part.number)))
             }
+            Ok(Response::Closed) => Err(broken_off("its source has stopped")),
+            Err(why) => Err(broken_off(format_args!("the actor system has changed the reply to a pull: {why}"))),
+        }
+    }
+
+    /// Pulls a part, and again after a pause while a system is overloaded.
+    async fn pull(&self, number: u64) -> Result<Bytes, SystemError> {
+        let give_up_at = after(SILENCE_MAX);
+        let mut pauses = Pauses::OF_CALLS;
+        loop {
+            let pull = Pull { number, timeout: self.port.pull_timeout() };
+            match self.send(Action::Pull(pull)).await {
+                Err(SystemError::Overloaded { .. }) if now() < give_up_at => {}
+                reply => return reply,
+            }
+            self.port.sleep_until(after(pauses.take())).await;
+        }
+    }
+
+    async fn send(&self, action: Action) -> Result<Bytes, SystemError> {
+        let request = encode(&Request { secret: self.secret, reader: self.id, action });
+        let timeout = self.port.pull_timeout();
+        match race(self.port.send(request), self.port.sleep_until(after(timeout))).await {
+            Either::First(reply) => reply,
+            Either::Second(()) => Err(SystemError::Deadline { after: timeout, outcome: Outcome::Unknown }),
         }
     }
 
@@ -230,28 +254,6 @@ impl Puller {
     }
 }
 
-/// Pulls a part, and again after a pause while a system is overloaded. Returns the failure of the last pull.
-async fn pull(port: &dyn Port, source: &str, reader: &str, number: u64) -> SystemError {
-    let give_up_at = after(CALL_TIMEOUT);
-    let mut pauses = Pauses::OF_CALLS;
-    loop {
-        match send(port, source, Message::Pull { reader: reader.into(), number }).await {
-            SystemError::Overloaded { .. } if now() < give_up_at => port.sleep_until(after(pauses.take())).await,
-            error => return error,
-        }
-    }
-}
-
-/// Waits for the part with this number. A system that repeats calls may bring an earlier one again.
-async fn receive_part(requests: &mut mpsc::Receiver<Request>, number: u64) -> Option<Part> {
-    loop {
-        let Request { message, answer, .. } = requests.recv().await?;
-        match message {
-            Message::Put(part) if part.number == number => {
-                answer.finish();
-                return Some(part);
-            }
-            _ => answer.refuse(format_args!("the reader waits for part {number}")),
-        }
-    }
+fn broken_off(why: impl Display) -> SystemError {
+    SystemError::Network(NetworkError::without_node(format!("the stream has broken off: {why}")))
 }

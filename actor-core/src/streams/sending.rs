@@ -9,7 +9,7 @@ use std::{
 };
 
 use super::{
-    port::{OpensPorts, Port},
+    port::{OpensPorts, SourcePort},
     source::{self, ItemSource},
 };
 use crate::{
@@ -62,7 +62,7 @@ pub fn send_stream(items: Box<dyn ItemSource>) -> Result<String, CodecError> {
 
 /// The sources of the streams in one message.
 #[derive(Default)]
-pub(crate) struct SentStreams(Vec<Arc<dyn Port>>);
+pub(crate) struct SentStreams(Vec<Arc<dyn SourcePort>>);
 
 impl SentStreams {
     pub(crate) fn is_empty(&self) -> bool {

@@ -7,16 +7,20 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{after, now};
+use actor_wire::{OnDrop, after, now};
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::sync::oneshot;
 
 use super::{
-    message::{BATCH_COUNT_MAX, BATCH_LENGTH_MAX, ITEM_LENGTH_MAX, Message, PART_LENGTH_MAX, Part, Request, Summary},
-    port::{CALL_TIMEOUT, Either, OpenedPort, OpensPorts, Port, race, send, start},
+    address::{Address, Secret},
+    inbox::{Inbox, PendingPull, refusal},
+    message::{BATCH_COUNT_MAX, BATCH_LENGTH_MAX, ITEM_LENGTH_MAX, PART_LENGTH_MAX, Part, Pull, SILENCE_MAX, Summary},
+    port::{Either, OpensPorts, SourcePort, race},
 };
-use crate::{CodecError, EncodeBuffer, SystemError, catch_panic, system::abilities::lacks_holds};
+use crate::{CodecError, EncodeBuffer, Hold, SystemError, catch_panic};
 
+/// How long a source keeps itself alive for the first request of its reader.
+const FIRST_REQUEST_TIME: Duration = Duration::from_secs(10);
 /// How long an item waits for further ones from a source that is always ready, but slow.
 const BATCH_TIME_MAX: Duration = Duration::from_millis(1);
 
@@ -61,24 +65,31 @@ pub(super) fn offer(
     system: &dyn OpensPorts,
     items: Box<dyn ItemSource>,
     as_message: AsMessage,
-) -> Result<(String, Arc<dyn Port>), CodecError> {
-    // When this reference is dropped, only the system's holds keep the actor.
-    let OpenedPort { port, actor: _actor, requests, ended } = OpenedPort::on(system);
-    let address = port.address()?;
-    if !port.lend() {
-        return Err(CodecError::new(lacks_holds()));
-    }
-    let source = Source { port: port.clone(), items, as_message, reader: None, unsent: None, sent: None };
-    start(&port, ended, Box::pin(source.serve(requests)))?;
-    Ok((address, port))
+) -> Result<(String, Arc<dyn SourcePort>), CodecError> {
+    let (alive, ended) = oneshot::channel();
+    let (port, actor) = system.open_port(alive);
+    let address = Address { secret: Secret::random(), id: port.encoded_id()? };
+    port.lend()?;
+    let inbox = Inbox::open(port.key(), address.secret);
+    let source = Source { inbox, port: port.clone(), items: Some(items), as_message, unsent: None, sent: None };
+
+    // The task and the actor end together.
+    let stopping = port.clone();
+    let stop = OnDrop(move || stopping.stop());
+    port.start(Box::pin(async move {
+        let _stop = stop;
+        race(ended, source.serve(actor)).await;
+    }))?;
+    Ok((address.to_string(), port))
 }
 
 struct Source {
-    port: Arc<dyn Port>,
-    items: Box<dyn ItemSource>,
+    /// Dropped before `port`, which reserves its key.
+    inbox: Inbox,
+    port: Arc<dyn SourcePort>,
+    /// `None` after the last item.
+    items: Option<Box<dyn ItemSource>>,
     as_message: AsMessage,
-    /// The address of the end that has pulled first.
-    reader: Option<String>,
     unsent: Option<Batch>,
     /// The last part, which the reader may pull again.
     sent: Option<Part>,
@@ -91,58 +102,56 @@ struct Batch {
 }
 
 impl Source {
-    /// Answers each pull with one part, until the stream has ended.
-    async fn serve(mut self, mut requests: mpsc::Receiver<Request>) {
-        while let Some(Request { message, timeout, answer }) = requests.recv().await {
-            let (reader, number) = match self.admit(message) {
-                Ok(pull) => pull,
-                Err(why) => {
-                    answer.refuse(why);
-                    continue;
-                }
-            };
-            let part = match self.sent.take() {
-                Some(part) if part.number == number => part,
-                // The rest of the time is for the ways of the pull and of the part.
-                _ => self.next_part(number, timeout.min(CALL_TIMEOUT) / 3).await,
-            };
-            let failure = send(&*self.port, &reader, Message::Put(part.clone())).await;
-            let is_over = match failure {
-                // The reader pulls again. Waiting here would keep the place of its pull, which another stream's part may need.
-                SystemError::Overloaded { .. } => false,
-                SystemError::Deadline { .. } | SystemError::UnknownActor { .. } | SystemError::UnknownNode { .. } => {
-                    true
-                }
-                _ => part.is_last(),
-            };
-            answer.pass_on(failure);
-            if is_over {
-                return;
-            }
-            self.sent = Some(part);
+    /// Answers each pull with one part, until the reader falls silent.
+    async fn serve(mut self, actor: Hold) {
+        let mut next = self.first_pull(actor).await;
+        while let Some(PendingPull { pull, reply }) = next {
+            let _ = reply.send(self.answer(pull).await);
+            next = self.next_pull().await;
         }
     }
 
-    /// Returns the reader's address and the part's number, if the stream's only reader pulls the last part or the next one.
-    fn admit(&mut self, message: Message) -> Result<(String, u64), CodecError> {
-        let Message::Pull { reader, number } = message else { return Err(CodecError::new("a source takes no items")) };
-        match &self.reader {
-            Some(first) if *first != reader => return Err(CodecError::new("the stream has another reader")),
-            Some(_) => {}
-            None => {
-                // The reader keeps its own actor alive.
-                drop(self.port.hold(&reader)?);
-                self.reader = Some(reader.clone());
-            }
+    /// Keeps the actor until the reader has its own hold. Otherwise a stranger that guesses the id could end the system's loan,
+    /// by claiming and releasing the actor.
+    async fn first_pull(&mut self, actor: Hold) -> Option<PendingPull> {
+        let early = self.pull_within(FIRST_REQUEST_TIME).await;
+        drop(actor);
+        match early {
+            Some(pull) => Some(pull),
+            None => self.inbox.next().await,
         }
-        let is_in_order = match &self.sent {
-            Some(sent) => number == sent.number || number == sent.number + 1,
-            None => number == 0,
+    }
+
+    /// After a whole batch, a slow reader may take any time. After another part, it pulls at once, unless it is lost.
+    async fn next_pull(&mut self) -> Option<PendingPull> {
+        match self.sent {
+            Some(Part { summary: None, .. }) => self.pull_within(SILENCE_MAX).await,
+            _ => self.inbox.next().await,
+        }
+    }
+
+    async fn pull_within(&mut self, time: Duration) -> Option<PendingPull> {
+        match race(self.inbox.next(), self.port.sleep_until(after(time))).await {
+            Either::First(pull) => pull,
+            Either::Second(()) => None,
+        }
+    }
+
+    /// Returns the next part, or the last one again.
+    async fn answer(&mut self, Pull { number, timeout }: Pull) -> Result<Part, SystemError> {
+        let next_number = match &self.sent {
+            Some(sent) if sent.number == number => return Ok(sent.clone()),
+            Some(sent) => sent.number + 1,
+            None => 0,
         };
-        if !is_in_order {
-            return Err(CodecError::new(format_args!("the pull of part {number} is out of order")));
+        if number != next_number {
+            return Err(refusal(&format!("the pull of part {number} is out of order")));
         }
-        Ok((reader, number))
+        // The rest of the time is for the ways of the pull and of the part.
+        let patience = timeout.min(self.port.pull_timeout()) / 3;
+        let part = self.next_part(number, patience).await;
+        self.sent = Some(part.clone());
+        Ok(part)
     }
 
     /// Returns an empty part if the source is quiet for `patience`.
@@ -171,14 +180,15 @@ impl Source {
 
     /// Returns the items that are ready, as soon as there is one.
     fn poll_batch(&mut self, cx: &mut Context<'_>) -> Poll<Batch> {
+        let Some(items) = &mut self.items else { return Poll::Pending };
         let began = now();
         let mut writer = ItemWriter { system: &*self.port, as_message: self.as_message, bytes: EncodeBuffer::new() };
         let mut summary = Summary { count: 0, end: None };
         while summary.end.is_none() {
             let before = writer.bytes.len();
-            let polled = catch_panic(|| self.items.poll_write(cx, &mut writer)).unwrap_or_else(|message| {
+            let polled = catch_panic(|| items.poll_write(cx, &mut writer)).unwrap_or_else(|message| {
                 let message = if self.port.settings().send_panic_text { message } else { None };
-                Poll::Ready(Some(Err(SystemError::Panicked { method: self.items.name().into(), message })))
+                Poll::Ready(Some(Err(SystemError::Panicked { method: items.name().into(), message })))
             });
             let written = match polled {
                 Poll::Pending if summary.count == 0 => return Poll::Pending,
@@ -201,6 +211,11 @@ impl Source {
             if is_full || now().saturating_duration_since(began) >= BATCH_TIME_MAX {
                 break;
             }
+        }
+        if summary.end.is_some() {
+            let items = self.items.take();
+            // A panic of the source's `Drop` must not cost the last batch.
+            let _ = catch_panic(move || drop(items));
         }
         Poll::Ready(Batch { bytes: writer.bytes.into_bytes(), summary })
     }

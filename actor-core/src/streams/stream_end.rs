@@ -1,8 +1,7 @@
-//! The hidden actor at each end of a stream. A user's crate compiles this for each system of its own, so it is kept small.
+//! The hidden actor at the source of a stream. A user's crate compiles this for each system of its own, so it is kept small.
 
 use std::{
     any::{Any, TypeId, type_name},
-    marker::PhantomData,
     sync::{Arc, OnceLock},
 };
 
@@ -11,19 +10,48 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 
 use super::{
-    inbox::{Inbox, Requests},
-    message::{Answer, from_text, to_text},
-    port::{OpenedPort, OpensPorts, Port},
+    inbox::{self, Addressee},
+    port::{OpensPorts, Port, ReaderPort, SourcePort},
     reader,
 };
 use crate::{
-    ActorIdentity, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, Callable, CancelToken, Codec, CodecError,
-    Context, DecodeContext, DistributedActor, EncodeBuffer, Entry, Header, Hold, Incoming, InvocationEncoder,
-    MethodInfo, MethodTypes, Never, Postcard, Proxy, RemoteCall, Reply, ResultHandler, Schema, Settings, SystemError,
-    Target, WeakAnyLocal, WeakLocal,
+    ActorSystem, AnyLocal, BoxFuture, CallScope, Callable, Codec, CodecError, Context, DecodeContext, DistributedActor,
+    EncodeBuffer, Entry, Hold, InvocationEncoder, Never, Postcard, Proxy, Settings, SystemError, Target, WeakAnyLocal,
+    WeakLocal,
     cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, Counted, Remains, options::CellOptions},
-    system::{AnyEntry, SharedContext, abilities},
+    system::{SharedContext, abilities},
 };
+
+/// Passes the `request` of another system's [`remote_pull`](ActorSystem::remote_pull) to the local actor that it was sent to.
+/// Returns the future of the bytes to send back.
+///
+/// The future waits up to 10 s for the stream's next items, so await it in a task of its own. It does not keep the actor alive.
+/// Dropping it loses no item.
+///
+/// # Errors
+/// The future fails with [`UnknownActor`](SystemError::UnknownActor) if `actor` is not the source of a stream, or if `request`
+/// lacks that stream's secret. Such a request has no effect. Send any error back in place of the bytes.
+pub fn serve_pull<S: ActorSystem>(
+    actor: AnyLocal<S>,
+    request: &[u8],
+) -> BoxFuture<'static, Result<Bytes, SystemError>> {
+    inbox::deliver(&actor, request)
+}
+
+impl<S: ActorSystem> Addressee for AnyLocal<S> {
+    fn key(&self) -> usize {
+        let cell: &ActorCell<S> = &self.0;
+        (&raw const *cell).addr()
+    }
+
+    fn unknown(&self) -> SystemError {
+        SystemError::UnknownActor { actor: self.0.id.to_string().into() }
+    }
+
+    fn stop(&self) {
+        self.stop_now();
+    }
+}
 
 /// Lets the messages of systems of this type have streams. Called before such a message can be decoded.
 #[inline(always)]
@@ -39,15 +67,16 @@ pub(crate) fn is_stream_end<S: ActorSystem>(cell: &ActorCell<S>) -> bool {
     if const { S::Encoder::CARRIES_STREAMS } { false } else { (cell.actor_type.id)() == TypeId::of::<StreamEnd<S>>() }
 }
 
-/// Opens a port, if a system of this type is decoding a message.
-fn open_in_context<S: ActorSystem>() -> Option<OpenedPort> {
-    match DecodeContext::current_system::<S>() {
-        Ok(system) => Some(OpenedPort::on(&system)),
-        Err(_) => None,
+/// Opens a reader's port, if a system of this type is decoding a message.
+fn open_in_context<S: ActorSystem>(mut id: Bytes) -> Option<Result<Arc<dyn ReaderPort>, CodecError>> {
+    let system = DecodeContext::current_system::<S>().ok()?.unguarded();
+    match Postcard::decode(&mut id, &DecodeContext::new(())) {
+        Ok(id) => Some(Ok(Arc::new(PortOn { system, id, actor: () }))),
+        Err(error) => Some(Err(error)),
     }
 }
 
-/// The state of the actor. It runs no method: its entry passes each call to the [`Inbox`] of its end.
+/// The state of the actor. It has no methods: it only gives the source an id, and a life that holds can extend.
 ///
 /// The cell gets this directly, because a `TypedActor` would add much code for messages and contexts.
 pub(crate) struct StreamEnd<S: ActorSystem> {
@@ -59,8 +88,8 @@ impl<S: ActorSystem> StreamEnd<S> {
     const TYPE: &'static ActorType<S> = &ActorType {
         name: type_name::<Self>,
         id: TypeId::of::<Self>,
-        own_methods: |position| if position == 0 { Some(&Self::METHODS[0].any) } else { None },
-        own_methods_count: 1,
+        own_methods: |_| None,
+        own_methods_count: 0,
         protocols: no_protocols,
         begin_message: None,
         on_stop: None,
@@ -74,7 +103,9 @@ impl<S: ActorSystem> StreamEnd<S> {
     fn spawn(system: &S, alive: oneshot::Sender<()>) -> AnyLocal<S> {
         let core = CellCore::new(system.assign_id::<Self>(), system.unguarded());
         let mut state = Some(CellState::new(Box::new(Self { alive: Some(alive), shared: OnceLock::new() })));
-        let cell = ActorCell::spawn(core, Self::TYPE, CellOptions::plain(), None, &mut |_| state.take());
+        // Another node that guesses the id must not stop, kill or link the actor.
+        let options = CellOptions { is_local_only: true, ..CellOptions::plain() };
+        let cell = ActorCell::spawn(core, Self::TYPE, options, None, &mut |_| state.take());
         system.actor_ready::<Self>(&cell.id, WeakLocal(cell.me.clone(), None));
         AnyLocal(Counted::new(cell))
     }
@@ -106,40 +137,10 @@ impl<S: ActorSystem> Callable for StreamEnd<S> {
 
 impl<S: ActorSystem> DistributedActor for StreamEnd<S> {
     type __IsExclusive = crate::system::bare::Flag<true>;
-    const METHODS: &'static [Entry<Self>] = &[Entry {
-        any: AnyEntry {
-            info: MethodInfo::OF_STREAMS,
-            instance: None,
-            types: MethodTypes::UNDESCRIBED,
-            execute: Some(receive::<S>),
-            record: None,
-            ready: None,
-            lend: None,
-            shared_job: None,
-            begin: None,
-        },
-        actor: PhantomData,
-    }];
+    const METHODS: &'static [Entry<Self>] = &[];
 }
 
-fn receive<S: ActorSystem>(
-    cell: &ActorCell<S>,
-    _: S::Decoder,
-    handler: S::ResultHandler,
-    call: Incoming,
-) -> Option<CancelToken> {
-    let answer = Answer::new(Box::new(move |error| handler.on_failure(error)));
-    Inbox::deliver(key_of(cell), &call.header, answer);
-    None
-}
-
-/// Returns the key of an actor's inbox. No other actor gets it while a weak reference to this one exists.
-#[inline(always)]
-fn key_of<S: ActorSystem>(cell: &ActorCell<S>) -> usize {
-    (&raw const *cell).addr()
-}
-
-/// The proxy of an end.
+/// The proxy of the actor.
 pub(crate) struct NoMethods<S: ActorSystem>(Target<StreamEnd<S>>);
 
 impl<S: ActorSystem> Proxy<StreamEnd<S>> for NoMethods<S> {
@@ -153,75 +154,23 @@ impl<S: ActorSystem> Proxy<StreamEnd<S>> for NoMethods<S> {
 }
 
 impl<S: ActorSystem> OpensPorts for S {
-    fn open_port(&self, requests: Requests, alive: oneshot::Sender<()>) -> (Arc<dyn Port>, Hold) {
+    fn open_port(&self, alive: oneshot::Sender<()>) -> (Arc<dyn SourcePort>, Hold) {
         let actor = StreamEnd::spawn(self, alive);
-        let inbox = Inbox::open(key_of(&actor.0), requests);
-        let port = PortOn { _inbox: inbox, system: self.unguarded(), id: actor.0.id.clone(), actor: actor.downgrade() };
+        let port = PortOn { system: self.unguarded(), id: actor.0.id.clone(), actor: actor.downgrade() };
         (Arc::new(port), Arc::new(actor))
     }
 }
 
-/// The one implementation of [`Port`].
-struct PortOn<S: ActorSystem> {
-    /// Dropped before `actor`, which reserves its key.
-    _inbox: Inbox,
+/// The one implementation of the ports.
+struct PortOn<S: ActorSystem, Actor> {
     system: S,
+    /// The id of the source's actor.
     id: S::ActorId,
-    actor: WeakAnyLocal<S>,
+    /// That actor in the port of a source, and nothing in the port of a reader.
+    actor: Actor,
 }
 
-impl<S: ActorSystem> OpensPorts for PortOn<S> {
-    fn open_port(&self, requests: Requests, alive: oneshot::Sender<()>) -> (Arc<dyn Port>, Hold) {
-        self.system.open_port(requests, alive)
-    }
-}
-
-impl<S: ActorSystem> Port for PortOn<S> {
-    fn address(&self) -> Result<String, CodecError> {
-        let mut bytes = EncodeBuffer::new();
-        Postcard::encode(&self.id, &mut bytes)?;
-        Ok(to_text(&bytes.into_bytes()))
-    }
-
-    fn lend(&self) -> bool {
-        abilities::lend(&self.system, &self.id)
-    }
-
-    fn hold(&self, peer: &str) -> Result<Option<Hold>, CodecError> {
-        let id = id_in(peer)?;
-        // A system may learn of a node here. As for a reference, only the first call reports an error.
-        let _ = self.system.resolve::<StreamEnd<S>>(&id);
-        Ok(self.system.hold(&id))
-    }
-
-    fn call<'a>(&'a self, peer: &'a str, header: Header) -> BoxFuture<'a, SystemError> {
-        let method = MethodInfo::OF_STREAMS;
-        Box::pin(async move {
-            // `hold` has read this address before.
-            let Ok(id) = id_in(peer) else { return SystemError::Cancelled };
-            let mut encoder = self.system.make_invocation_encoder_for(&id, method);
-            let error = match encoder.done() {
-                Ok(()) => {
-                    let call = self.system.remote_call::<NoReply>(&id, method, encoder, RemoteCall::of(header, None));
-                    let Err(CallError::System(error)) = call.await;
-                    error
-                }
-                Err(error) => error,
-            };
-            system_error(&error)
-        })
-    }
-
-    fn stop(&self) {
-        if let Some(actor) = self.actor.upgrade() {
-            actor.stop_now();
-        }
-    }
-
-    fn context(&self) -> DecodeContext {
-        DecodeContext::new(self.system.clone())
-    }
-
+impl<S: ActorSystem, Actor: Send + Sync> Port for PortOn<S, Actor> {
     fn settings(&self) -> &Settings {
         self.system.settings()
     }
@@ -235,43 +184,46 @@ impl<S: ActorSystem> Port for PortOn<S> {
     }
 }
 
-fn id_in<Id: ActorIdentity>(address: &str) -> Result<Id, CodecError> {
-    Postcard::decode(&mut from_text(address)?.into(), &DecodeContext::new(()))
+impl<S: ActorSystem> OpensPorts for PortOn<S, WeakAnyLocal<S>> {
+    fn open_port(&self, alive: oneshot::Sender<()>) -> (Arc<dyn SourcePort>, Hold) {
+        self.system.open_port(alive)
+    }
 }
 
-/// The reply of a method that only fails, which every requirement can carry.
-enum NoReply {}
-
-impl<Q> Reply<Q> for NoReply {
-    type Declared = Never;
-    type Value = Never;
-    type Error = Never;
-
-    fn split(declared: Never) -> Result<Never, Never> {
-        match declared {}
+impl<S: ActorSystem> SourcePort for PortOn<S, WeakAnyLocal<S>> {
+    fn encoded_id(&self) -> Result<Bytes, CodecError> {
+        let mut bytes = EncodeBuffer::new();
+        Postcard::encode(&self.id, &mut bytes)?;
+        Ok(bytes.into_bytes())
     }
 
-    fn join(result: Result<Never, Never>) -> Never {
-        match result {}
+    fn key(&self) -> usize {
+        self.actor.0.as_ptr().addr()
     }
 
-    fn answer<H: ResultHandler<Requirement = Q>>(result: Result<Never, Never>, _: H) {
-        match result {}
+    fn lend(&self) -> Result<(), CodecError> {
+        abilities::lend_source(&self.system, &self.id).map_err(CodecError::new)
     }
 
-    fn record_types<E: InvocationEncoder<Requirement = Q>>(_: &mut E) -> Result<(), E::Error> {
-        Ok(())
+    fn stop(&self) {
+        if let Some(actor) = self.actor.upgrade() {
+            actor.stop_now();
+        }
+    }
+}
+
+impl<S: ActorSystem> ReaderPort for PortOn<S, ()> {
+    fn hold(&self) -> Option<Hold> {
+        // A system may learn of a node here. As for a reference, only the first request reports an error.
+        let _ = self.system.resolve::<StreamEnd<S>>(&self.id);
+        self.system.hold(&self.id)
     }
 
-    fn decode_value(_: &mut Bytes, _: &DecodeContext) -> Result<Never, CodecError> {
-        Err(CodecError::new("the method has no value, yet one was sent"))
+    fn send(&self, request: Bytes) -> BoxFuture<'_, Result<Bytes, SystemError>> {
+        Box::pin(async move { self.system.remote_pull(&self.id, request).await.map_err(|error| system_error(&error)) })
     }
 
-    fn decode_error(_: &mut Bytes, _: &DecodeContext) -> Result<Never, CodecError> {
-        Err(CodecError::new("the method has no error of its own, yet one was sent"))
-    }
-
-    fn schemas(_: bool) -> [Schema; 2] {
-        [Schema::opaque::<Never>(), Schema::opaque::<Never>()]
+    fn context(&self) -> DecodeContext {
+        DecodeContext::new(self.system.clone())
     }
 }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use actor_wire::assumptions::type_names;
+use bytes::Bytes;
 
 use crate::{
     ActorSystem, BoxFuture, DecodeContext, InvocationEncoder, MethodInfo, NetworkError, Reply, Schema, Shape, StopTime,
@@ -18,10 +19,10 @@ use crate::{
 pub(crate) type StopRequest = BoxFuture<'static, Result<(), SystemError>>;
 
 thread_local! {
-    /// Set by the defaults of the methods that stop or keep an actor. Such a method has no result by which to say so.
+    /// Set by the defaults of the methods that stop, keep or pull from an actor. Such a method has no result by which to say so.
     static HAS_MET_DEFAULT: Cell<bool> = const { Cell::new(false) };
-    /// For the replies that this thread has looked at on a type of system: whether they contain a stream that it cannot send.
-    static IS_REFUSED: RefCell<HashMap<TypeId, bool>> = RefCell::default();
+    /// For the replies that this thread has looked at on a type of system: what it lacks for the streams in them.
+    static REFUSALS: RefCell<HashMap<TypeId, Result<(), NoStreams>>> = RefCell::default();
 }
 
 /// Logs that a request to `actor` was not sent, because the system has the default of `method`.
@@ -85,24 +86,39 @@ fn lacks(method: &str) -> String {
     format!("the actor system does not implement `ActorSystem::{method}`")
 }
 
-/// The default of `ActorSystem::reference_encoded`, which makes `lend` fail.
+/// The default of `ActorSystem::reference_encoded`, which makes `lend_source` fail.
 pub(super) fn cannot_lend() {
     HAS_MET_DEFAULT.set(true);
 }
 
-/// Tells a system that a reference to `id` is encoded. Returns `false` if it keeps no actors for such references.
-pub(crate) fn lend<S: ActorSystem>(system: &S, id: &S::ActorId) -> bool {
+/// The default of `ActorSystem::remote_pull`, which makes `lend_source` fail. Returns the error of the pull.
+pub(super) fn cannot_pull() -> SystemError {
+    HAS_MET_DEFAULT.set(true);
+    SystemError::Network(NetworkError::without_node(NoStreams { missing: "remote_pull" }.to_string()))
+}
+
+/// A system has the default of a method that streams need.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("a `Streaming` cannot be sent, because {}", lacks(.missing))]
+pub(crate) struct NoStreams {
+    missing: &'static str,
+}
+
+/// Has a system keep the source of a stream for its receiver. Fails, and keeps nothing, if the system cannot carry streams.
+pub(crate) fn lend_source<S: ActorSystem>(system: &S, id: &S::ActorId) -> Result<(), NoStreams> {
     HAS_MET_DEFAULT.set(false);
+    drop(system.remote_pull(id, Bytes::new()));
+    if HAS_MET_DEFAULT.replace(false) {
+        return Err(NoStreams { missing: "remote_pull" });
+    }
     system.reference_encoded(id);
-    !HAS_MET_DEFAULT.replace(false)
+    if HAS_MET_DEFAULT.replace(false) {
+        return Err(NoStreams { missing: "reference_encoded" });
+    }
+    Ok(())
 }
 
-/// Returns why a system without holds refuses a stream.
-pub(crate) fn lacks_holds() -> String {
-    format!("a `Streaming` can only be sent by a system with holds, but {}", lacks("reference_encoded"))
-}
-
-/// Fails if the result of `method` contains a `Streaming`, and the system has no holds.
+/// Fails if the result of `method` contains a `Streaming`, and the system cannot carry streams.
 pub(super) fn check_reply<R: Reply<S::Requirement>, S: ActorSystem>(
     system: &S,
     method: &MethodInfo,
@@ -110,12 +126,12 @@ pub(super) fn check_reply<R: Reply<S::Requirement>, S: ActorSystem>(
     if const { S::Encoder::CARRIES_STREAMS } {
         return Ok(());
     }
-    let is_refused = || {
+    let check = || {
         let with_defaults = false;
         let schemas = DecodeContext::new(system.unguarded()).scope(|| R::schemas(with_defaults));
-        has_stream(type_name::<R>(), &schemas) && !has_holds(system)
+        if has_stream(type_name::<R>(), &schemas) { check_streams(system) } else { Ok(()) }
     };
-    check_once(TypeId::of::<(R, S)>(), method, &is_refused)
+    check_once(TypeId::of::<(R, S)>(), method, &check)
 }
 
 fn has_stream(type_name: &'static str, schemas: &[Schema]) -> bool {
@@ -125,25 +141,28 @@ fn has_stream(type_name: &'static str, schemas: &[Schema]) -> bool {
 }
 
 /// Asks with an id that no actor has, so that nothing is kept.
-fn has_holds<S: ActorSystem>(system: &S) -> bool {
+fn check_streams<S: ActorSystem>(system: &S) -> Result<(), NoStreams> {
     let id = system.assign_id::<StreamEnd<S>>();
-    let has_holds = lend(system, &id);
+    let lent = lend_source(system, &id);
     system.resign_id(&id);
-    has_holds
+    lent
 }
 
-/// Runs `is_refused` only once for each type of reply and each thread.
-fn check_once(reply: TypeId, method: &MethodInfo, is_refused: &dyn Fn() -> bool) -> Result<(), SystemError> {
+/// Runs `check` only once for each type of reply and each thread.
+fn check_once(
+    reply: TypeId,
+    method: &MethodInfo,
+    check: &dyn Fn() -> Result<(), NoStreams>,
+) -> Result<(), SystemError> {
     // A thread that is ending may have lost its table.
-    let known = IS_REFUSED.try_with(|known| known.borrow().get(&reply).copied()).ok().flatten();
-    let is_refused = known.unwrap_or_else(|| {
-        let is_refused = is_refused();
-        let _ = IS_REFUSED.try_with(|known| known.borrow_mut().insert(reply, is_refused));
-        is_refused
+    let known = REFUSALS.try_with(|known| known.borrow().get(&reply).copied()).ok().flatten();
+    let checked = known.unwrap_or_else(|| {
+        let checked = check();
+        let _ = REFUSALS.try_with(|known| known.borrow_mut().insert(reply, checked));
+        checked
     });
-    if !is_refused {
-        return Ok(());
-    }
-    let why = format!("the method returns a stream: {}", lacks_holds()).into();
-    Err(SystemError::Unencodable { method: method.name().into(), why })
+    checked.map_err(|why| {
+        let why = format!("the method returns a stream: {why}").into();
+        SystemError::Unencodable { method: method.name().into(), why }
+    })
 }

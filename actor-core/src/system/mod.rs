@@ -61,6 +61,7 @@ pub(crate) mod thread_safety;
 use std::{any::Any, sync::Arc, task::Waker};
 
 use actor_wire::{Instant, runtime};
+use bytes::Bytes;
 use tokio::sync::Notify;
 
 pub use self::{actor::*, entry::*, handles::*};
@@ -117,6 +118,11 @@ impl Drop for Ending {
 /// A system needs only the crate `actor-core`, which has no network code. Without `distributed-actor`, its actors name that crate:
 /// `#[distributed_actor(crate = actor_core, system = Station)]`.
 ///
+/// # One actor on several systems
+/// Make the system a type parameter, and name it in the attribute: `#[distributed_actor(system = S)]` on
+/// `impl<S: ActorSystem> Counter<S>`, or on `trait Greeter<S: ActorSystem = Node>`. A client for every system has the bound
+/// `S: ActorSystem<Requirement: GreeterCodec<S>>`, which says that the system can encode the protocol's types.
+///
 /// # Optional abilities
 /// | ability | methods | what a user sees without it |
 /// |---|---|---|
@@ -125,6 +131,7 @@ impl Drop for Ending {
 /// | killing | [`remote_kill`](Self::remote_kill) | `kill` fails with `UnknownMethod`, and logs a warning. |
 /// | links in both directions | [`remote_link`](Self::remote_link) | `link` and `depend_on` log a warning. The remote actor does not learn of them. |
 /// | references that keep their actors | [`reference_encoded`](Self::reference_encoded), [`hold`](Self::hold) | An actor ends with its last local reference. Remote calls then fail with `UnknownActor`. Streams are refused. |
+/// | [streams](#streams) | [`remote_pull`](Self::remote_pull) | A remote call with a `Streaming` fails with `Unencodable`, and a text that names this method. |
 /// | slowing senders | wait for [`AnyLocal::room`] | One-way messages from other nodes fill a mailbox without limit. |
 /// | credentials | check [`CallHeader::credential`](crate::CallHeader::credential) | Each call is admitted. |
 /// | dead letters | [`dead_letter`](Self::dead_letter) | One-way messages that fail are not reported. |
@@ -134,25 +141,23 @@ impl Drop for Ending {
 /// | supervisors and remote spawn | the trait [`SpawnSystem`](crate::SpawnSystem) | Supervisors, actor groups, `spawn_on` and `exactly_once` do not compile. |
 ///
 /// # Streams
-/// A system that has holds carries a `Streaming` in an argument or a result, and needs no code for that. The runtime spawns a
-/// small actor at each end of the stream. The system sees both in its table until the stream has ended.
+/// A system carries a `Streaming` in an argument or a result if it has holds, and implements [`remote_pull`](Self::remote_pull).
+/// The runtime spawns a small actor for the stream's source, which the system sees in its table until the stream has ended. The
+/// reader holds that actor, and pulls the items from it. So the reader's node has to reach the source's node.
 ///
-/// - The two actors call each other with the method `distributed_actor::StreamEnd::receive`, so each node has to reach the other.
-///   These calls have no credential. A system that demands one has to admit them by that name.
-/// - The runtime knows no type that each encoding accepts. So the items travel in the [header](RemoteCall::header_with_types) of those calls,
-///   in [`Postcard`](crate::Postcard)'s encoding with names. Send the header unchanged. It takes at most 44 KiB, and carries
-///   at most 32 KiB of items for each round trip.
-/// - For the same reason, each of these calls ends with a failure, usually [`BadReply`](SystemError::BadReply). Leave this method
-///   out if you log or count failed calls.
-/// - While its source is quiet, a stream has one pending call, which is renewed every 10 s. After 30 s of silence, or if a call
-///   does not arrive, the stream ends with [`Network`](SystemError::Network). So it does at a shutdown of the source's system,
+/// - The message that contains a stream also contains its random secret. Only a reader with that secret can pull or close the
+///   stream. The source's actor is [local only](AnyLocal::is_local_only), so other nodes cannot stop it.
+/// - Dropping the reader drops the source. So does the release of the reader's hold, when its node is lost.
+/// - While its source is quiet, a stream has one pending pull, which is renewed every 10 s. After 30 s of silence, or if a pull
+///   fails, the stream ends with [`Network`](SystemError::Network). So it does at a shutdown of the source's system,
 ///   without a drain time. After [`Overloaded`](SystemError::Overloaded), it tries again for 30 s, unless the system has an error
 ///   type of its own.
+/// - A shutdown of the reader's system drops the readers that its actors own. Other readers go on until their pulls fail.
 /// - At most 1,024 items wait for the reader. An item may take 64 MiB.
 /// - Each end has a task. On a thread without a runtime, a stream can be sent and received only if the system implements
 ///   [`execute`](Self::execute).
 ///
-/// On a system without holds, a remote call whose arguments or result contain a `Streaming` fails with
+/// On a system that lacks one of these methods, a remote call whose arguments or result contain a `Streaming` fails with
 /// [`Unencodable`](SystemError::Unencodable) before it is sent. With an encoding of your own, a stream in a field of a returned
 /// struct is found only after the method has run.
 ///
@@ -412,6 +417,26 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     #[doc(alias("lease", "reference_counting"))]
     fn hold(&self, id: &Self::ActorId) -> Option<Hold> {
         None
+    }
+
+    /// Sends the request of a [stream's](#streams) reader to the actor `source`, and returns the bytes of the reply. Without this
+    /// method, remote calls with a `Streaming` fail.
+    ///
+    /// - The receiving system passes the actor and the request to [`serve_pull`](crate::serve_pull), and sends the result back.
+    ///   If it has no such actor, it replies `UnknownActor`.
+    /// - Carry the bytes unchanged. A reply has at most 32 KiB of items, and the error that ends the stream.
+    /// - A reply may take 10 s. The runtime drops the future after 30 s, and nothing has to be cancelled then. If the system
+    ///   allows a request less time, set [`Settings::call_timeout_max`] to that time.
+    /// - Requests may overtake calls, and may be repeated. Each proves its right by the secret of its stream.
+    /// - Send nothing before the first poll, as an `async fn` does. The runtime drops a future unpolled to find out whether the
+    ///   system has this method.
+    #[doc(alias("stream", "streaming"))]
+    fn remote_pull(
+        &self,
+        source: &Self::ActorId,
+        request: Bytes,
+    ) -> impl Future<Output = Result<Bytes, Self::Error>> + Send {
+        std::future::ready(Err(abilities::cannot_pull().into()))
     }
 
     /// Returns what only a node does. The result is constant for a type, so the tests of it cost nothing.

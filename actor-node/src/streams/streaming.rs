@@ -79,8 +79,8 @@ use crate::message::passing::{Departing, ItemBatch, ItemSource, is_for_stranger,
 /// [`Call::timeout`](actor_core::Call::timeout) sets another limit.
 ///
 /// # Other actor systems
-/// A stream also travels on an actor system of your own, if that has holds. [`ActorSystem`](actor_core::ActorSystem#streams)
-/// lists the differences.
+/// A stream also travels on an actor system of your own, if that has holds and `remote_pull`.
+/// [`ActorSystem`](actor_core::ActorSystem#streams) lists the differences.
 ///
 /// # Examples
 /// ```

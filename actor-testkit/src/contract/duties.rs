@@ -204,9 +204,9 @@ const DUTIES: &[(&str, &str)] = &[
         "a_full_mailbox_slows_its_senders",
     ),
     (
-        "A stream travels as calls between two hidden actors. `ActorSystem::reference_encoded` and `hold` must keep its \
-         source alive, and release it when the `Hold` is dropped. `remote_call` must send the whole `call.header_with_types(..)`, which \
-         has the items. Each of the two systems must be able to call the other.",
+        "`ActorSystem::remote_pull` must carry its bytes to `serve_pull`, and the result back. `reference_encoded` and `hold` \
+         must keep the stream's source alive, and release it when the `Hold` is dropped. If the system carries no streams, set \
+         `SystemUnderTest::CARRIES_STREAMS` to `false`.",
         "a_stream_goes_there_and_back an_empty_stream_ends
          an_item_does_not_wait_for_the_next_one the_error_of_a_source_follows_its_items
          a_reader_slows_its_source_and_drops_it references_in_items_keep_their_actors_alive

@@ -99,8 +99,8 @@ pub async fn a_stream_arrives_or_its_method_does_not_run<T: SystemUnderTest>(sub
     let (actor, _control) = probe::<T>(&near);
     match seen_from::<T>(&far, &actor).add_and_stream().await {
         Ok(stream) => match stream.into_inner().next().await {
-            // A system may implement the methods for holds, and yet keep nothing alive.
-            Some(Err(_)) if !T::KEEPS_ACTORS_FOR_REFERENCES => {}
+            // A system may implement the methods for streams, and yet keep nothing alive.
+            Some(Err(_)) if !T::CARRIES_STREAMS => {}
             first => assert_eq!(first, Some(Ok(1))),
         },
         refused => {

@@ -1,4 +1,4 @@
-//! Streams, which each system with holds carries.
+//! Streams, which a system carries with its holds and `remote_pull`.
 
 use std::{
     pin::Pin,
@@ -70,7 +70,7 @@ pub async fn a_reader_slows_its_source_and_drops_it<T: SystemUnderTest>(subject:
 }
 
 pub async fn references_in_items_keep_their_actors_alive<T: SystemUnderTest>(subject: T) {
-    if !T::KEEPS_ACTORS_FOR_REFERENCES {
+    if !T::CARRIES_STREAMS {
         return;
     }
     let (near, far) = subject.pair().await;
@@ -84,7 +84,7 @@ pub async fn references_in_items_keep_their_actors_alive<T: SystemUnderTest>(sub
 }
 
 pub async fn a_stream_goes_over_three_systems<T: SystemUnderTest>(subject: T) {
-    if !T::KEEPS_ACTORS_FOR_REFERENCES {
+    if !T::CARRIES_STREAMS {
         return;
     }
     let (first, second) = subject.pair().await;
@@ -107,9 +107,9 @@ struct Echo<T: SystemUnderTest> {
 }
 
 impl<T: SystemUnderTest> Echo<T> {
-    /// Returns `None` if the system has no holds.
+    /// Returns `None` if the system carries no streams.
     async fn of(subject: &T) -> Option<Self> {
-        if !T::KEEPS_ACTORS_FOR_REFERENCES {
+        if !T::CARRIES_STREAMS {
             return None;
         }
         let (near, far) = subject.pair().await;

@@ -19,9 +19,11 @@ pub trait SystemUnderTest: Default + 'static {
     /// `true` if a link to an actor on another system works in both directions: see `ActorSystem::remote_link`.
     const LINKS_ACTORS_REMOTELY: bool = false;
 
-    /// `true` if a reference that has come in a message keeps its actor alive: see `ActorSystem::hold`. Such a system carries
-    /// streams, so this also turns on their tests.
+    /// `true` if a reference that has come in a message keeps its actor alive: see `ActorSystem::hold`.
     const KEEPS_ACTORS_FOR_REFERENCES: bool = false;
+
+    /// `true` if the system carries streams: see `ActorSystem::remote_pull`. By default, a system with holds has to.
+    const CARRIES_STREAMS: bool = Self::KEEPS_ACTORS_FOR_REFERENCES;
 
     /// `true` if a full mailbox slows or refuses the senders of one-way messages on other systems: see `AnyLocal::room`.
     const SLOWS_SENDERS: bool = false;

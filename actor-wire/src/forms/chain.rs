@@ -20,7 +20,6 @@ const ONCE: &str = "exactly once";
 const JSON: &str = "json";
 const LIVE: &str = "metadata distributed_actor.live";
 const POSTED: &str = "posted call";
-const STREAM: &str = "stream message";
 
 /// The mark of a follow-up. It is a length of 0 in two bytes, which no encoder writes.
 const FOLLOW_UP: &[u8] = &[0x80, 0];
@@ -185,18 +184,6 @@ pub fn post_link(call: u64, id: String) -> ChainLink {
 #[must_use]
 pub fn is_post(method: &str) -> bool {
     method == POSTED
-}
-
-/// Returns the link that carries a message between the ends of a stream, on another system than a node.
-#[must_use]
-pub fn stream_link(message: String) -> ChainLink {
-    link(0, message, STREAM.into())
-}
-
-/// Returns the message of a stream that a link carries, if it stands for one.
-#[must_use]
-pub fn stream_message_in(link: &ChainLink) -> Option<&str> {
-    if link.method == STREAM { Some(&link.actor) } else { None }
 }
 
 impl Chain<'_> {

@@ -6,7 +6,6 @@
 //! |---|---|---|
 //! | metadata, the id of a post, and the options of a call except its trace | parts of the chain of calls | `chain.rs` |
 //! | a credential between other actor systems | a second line of the trace | `call_header.rs` |
-//! | the items of a stream between other actor systems | the only link of a chain | `chain.rs` |
 //! | a refusal that the calling node acts on | another error, with a fixed reason | `refusal.rs` |
 //! | the code of a rejection, or of an error whose type is not sent | the beginning of a text | `code.rs` |
 //! | the search for an entity, and news about its store | the look-up of a name that no actor can have | `look_up.rs` |

@@ -1,4 +1,4 @@
-//! References that keep their actors alive. A system that has these also carries streams.
+//! References that keep their actors alive. Streams need these, too.
 
 use std::{
     collections::{BTreeMap, HashMap},

@@ -2,7 +2,7 @@
 
 use distributed_actor::{
     IncomingCall, Terminated,
-    system::{AnyLocal, DecodeContext, execute_distributed_target},
+    system::{AnyLocal, DecodeContext, execute_distributed_target, serve_pull},
 };
 
 use crate::{
@@ -34,6 +34,11 @@ impl JsonSystem {
     fn question(&self, asker: Option<Asker>, actor: SampleId, question: Question) {
         match (self.local(&actor), question) {
             (Ok(local), Question::Call(invocation)) => self.call(&local, asker, actor, invocation),
+            (Ok(local), Question::Pull(request)) => self.pull(local, asker, &request),
+            // Other nodes must not stop or watch such an actor. The source of a stream is one.
+            (Ok(local), Question::Stop | Question::Watch) if local.is_local_only() => {
+                self.answer(asker, Answer::Ended(Terminated::NoSuchActor));
+            }
             (Ok(local), Question::Stop) => local.stop(),
             (Ok(local), Question::Watch) => {
                 let system = self.clone();
@@ -58,6 +63,18 @@ impl JsonSystem {
             }
             None => drop(execute_distributed_target(local, &method, decoder, reply, incoming)),
         }
+    }
+
+    fn pull(&self, source: AnyLocal<Self>, asker: Option<Asker>, request: &[u8]) {
+        let reply = serve_pull(source, request);
+        let system = self.clone();
+        tokio::spawn(async move {
+            let answer = match reply.await {
+                Ok(bytes) => Answer::Pulled(bytes.into()),
+                Err(error) => Answer::Failed(error.into()),
+            };
+            system.answer(asker, answer);
+        });
     }
 
     /// Replies to a node. If that node has ended meanwhile, the reply is dropped.

@@ -9,7 +9,7 @@ use std::{
 };
 
 use distributed_actor::{
-    CallError, DeadLetter, SystemError, Terminated,
+    Bytes, CallError, DeadLetter, SystemError, Terminated,
     error::CodecError,
     system::{
         ActorSystem, AnyLocal, BoxFuture, Callable, DecodeContext, DistributedActor, Hold, Local, MethodInfo,
@@ -163,7 +163,9 @@ impl ActorSystem for JsonSystem {
         let read = match answer {
             Answer::Value(json) => R::decode_value(&mut to_bytes(json), &context).map(Ok),
             Answer::Thrown(json) => R::decode_error(&mut to_bytes(json), &context).map(Err),
-            Answer::Failed(_) | Answer::Ended(_) => Err(CodecError::new("it answers something else")),
+            Answer::Failed(_) | Answer::Ended(_) | Answer::Pulled(_) => {
+                Err(CodecError::new("it answers something else"))
+            }
         };
         match read {
             Ok(Ok(value)) => Ok(value),
@@ -207,6 +209,13 @@ impl ActorSystem for JsonSystem {
 
     fn hold(&self, id: &SampleId) -> Option<Hold> {
         self.claim(id)
+    }
+
+    async fn remote_pull(&self, source: &SampleId, request: Bytes) -> Result<Bytes, SampleError> {
+        match self.ask(source, Question::Pull(request.into())).await? {
+            Answer::Pulled(bytes) => Ok(bytes.into()),
+            _ => Err(SystemError::BadReply { method: "pull".into(), why: "it answers something else".into() }.into()),
+        }
     }
 
     fn dead_letter(&self, _: DeadLetter) {

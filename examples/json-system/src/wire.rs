@@ -61,6 +61,8 @@ pub(crate) enum Question {
     Stop,
     /// Answered when the actor ends.
     Watch,
+    /// Asks the source of a stream for items.
+    Pull(Vec<u8>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -76,6 +78,7 @@ pub(crate) enum Answer {
     Thrown(Box<RawValue>),
     Failed(SampleError),
     Ended(Terminated),
+    Pulled(Vec<u8>),
 }
 
 impl Wire {

@@ -16,7 +16,7 @@ use distributed_actor::{
         ActorSystem, AnyLocal, BoxFuture, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer,
         Hold, InvocationDecoder, InvocationEncoder, LinkSignal, Local, MethodInfo, Postcard, RemoteCall, Reply,
         ResultHandler, Spawn, SpawnSystem, WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target,
-        shutdown, spawn,
+        serve_pull, shutdown, spawn,
     },
 };
 use tokio::{
@@ -277,6 +277,12 @@ impl ActorSystem for Station {
         let mut loans = self.hub.loans.lock().unwrap();
         let key = *loans.range((*id, 0)..=(*id, u64::MAX)).next()?.0;
         Some(Arc::new(loans.remove(&key)?))
+    }
+
+    // With holds, this carries streams.
+
+    async fn remote_pull(&self, source: &ActorId, request: Bytes) -> Result<Bytes, SystemError> {
+        serve_pull(self.actor(source)?, &request).await
     }
 }
 

@@ -122,14 +122,14 @@ async fn a_stream_is_found_inside_a_result_and_not_by_its_name() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_system_without_holds_says_why_it_refuses_a_stream() {
+async fn a_system_without_streams_names_the_method_that_it_lacks() {
     let (near, far) = stations();
     let local = spawn(&near, Watcher::default());
     let remote = ActorRef::<Watcher>::resolve(&far, *local.id()).unwrap();
     let as_argument = remote.take(local.report().await.unwrap()).await.unwrap_err();
     for error in [as_argument, remote.report().await.unwrap_err()] {
         assert!(matches!(error, CallError::System(SystemError::Unencodable { .. })), "{error}");
-        assert!(error.to_string().contains("with holds, but the actor system does not implement"), "{error}");
+        assert!(error.to_string().contains("does not implement `ActorSystem::remote_pull`"), "{error}");
     }
     sleep(Duration::from_millis(1)).await;
     assert_eq!(near.hub.actors.lock().unwrap().len(), 1);

@@ -1,4 +1,4 @@
-//! Streams between stations, which have holds, and no code for streams.
+//! Streams between stations, which have holds and `remote_pull`.
 
 use std::{
     pin::Pin,
@@ -321,24 +321,141 @@ async fn a_silent_station_fails_the_reader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_shutdown_of_either_station_ends_a_stream() {
-    for is_of_source in [true, false] {
-        let scene = Scene::new().await;
-        let publisher = Publisher::new();
-        let mut numbers = scene.download(publisher.subscribe()).await;
-        settle().await;
-        let station = if is_of_source { &scene.pair.server } else { &scene.pair.client };
-        let actors = station.actors.clone();
-        let ending = shutdown(station, HOUR, move || actors.lock().unwrap().values().cloned().collect());
-        timeout(Duration::from_secs(1), ending).await.unwrap();
-        match numbers.next().await {
-            Some(Err(SystemError::Network(_))) => assert!(is_of_source),
-            end => assert_eq!((is_of_source, end), (false, Some(Err(SystemError::ShuttingDown)))),
-        }
-        settle().await;
-        assert_eq!(publisher.subscribers(), 0);
-        assert!(scene.pair.client.actors.lock().unwrap().is_empty());
+async fn the_shutdown_of_its_source_ends_a_stream() {
+    let scene = Scene::new().await;
+    let publisher = Publisher::new();
+    let mut numbers = scene.download(publisher.subscribe()).await;
+    settle().await;
+    shut_down(&scene.pair.server).await;
+    assert!(matches!(numbers.next().await, Some(Err(SystemError::Network(_)))));
+    assert_eq!(publisher.subscribers(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_shutdown_of_a_reading_actor_drops_the_source() {
+    let scene = Scene::new().await;
+    let publisher = Publisher::new();
+    scene.remote.keep(publisher.subscribe()).await.unwrap();
+    settle().await;
+    assert_eq!(publisher.subscribers(), 1);
+    shut_down(&scene.pair.server).await;
+    settle().await;
+    assert_eq!(publisher.subscribers(), 0);
+    assert!(scene.pair.client.actors.lock().unwrap().is_empty());
+}
+
+async fn shut_down(station: &Station) {
+    let actors = station.actors.clone();
+    let ending = shutdown(station, HOUR, move || actors.lock().unwrap().values().cloned().collect());
+    timeout(Duration::from_secs(1), ending).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_is_dropped_before_its_first_pull_drops_the_source() {
+    let scene = Scene::new().await;
+    let publisher = Publisher::new();
+    drop(scene.download(publisher.subscribe()).await);
+    scene.assert_nothing_is_left().await;
+    assert_eq!(publisher.subscribers(), 0);
+}
+
+/// Connects two stations, and returns the frames that pass between them.
+async fn connect_with_tap(first: &Station, second: &Station) -> Arc<Mutex<Vec<Frame>>> {
+    let frames = Arc::<Mutex<Vec<Frame>>>::default();
+    let (of_first, near) = io::duplex(4096);
+    let (of_second, far) = io::duplex(4096);
+    let (from_first, to_first) = io::split(near);
+    let (from_second, to_second) = io::split(far);
+    tokio::spawn(tap(from_first, to_second, frames.clone()));
+    tokio::spawn(tap(from_second, to_first, frames.clone()));
+    tokio::try_join!(first.connect(of_first), second.connect(of_second)).unwrap();
+    frames
+}
+
+async fn tap(
+    mut input: impl AsyncRead + Unpin,
+    mut output: impl AsyncWrite + Unpin,
+    frames: Arc<Mutex<Vec<Frame>>>,
+) -> io::Result<()> {
+    output.write_u128(input.read_u128().await?).await?;
+    loop {
+        let frame = Frame::read(&mut input).await?;
+        let bytes = frame.encode().unwrap();
+        frames.lock().unwrap().push(frame);
+        output.write_u32(bytes.len() as u32).await?;
+        output.write_all(&bytes).await?;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_causes_no_failed_call() {
+    let client = Station::new();
+    let server = Station::new();
+    let frames = connect_with_tap(&client, &server).await;
+    let local = spawn(&server, Relay::default());
+    let remote = ActorRef::<Relay>::resolve(&client, *local.id()).unwrap();
+
+    // One stream is read to its end. The other one is quiet for a while, and is dropped while a pull is pending.
+    assert_eq!(remote.sum(Streaming::from_iter(0..2000)).await, Ok(1_999_000));
+    let publisher = Publisher::new();
+    local.keep(publisher.subscribe()).await.unwrap();
+    let mut numbers = remote.take().await.unwrap();
+    assert!(timeout(Duration::from_secs(65), numbers.next()).await.is_err());
+    drop(numbers);
+    settle().await;
+
+    let frames = frames.lock().unwrap();
+    let count = |is_counted: fn(&Frame) -> bool| frames.iter().filter(|frame| is_counted(frame)).count();
+    let pulls = count(|frame| matches!(frame, Frame::Pull(..)));
+    assert!(pulls > 10, "{pulls}");
+    assert_eq!(count(|frame| matches!(frame, Frame::Request(_))), 2);
+    assert_eq!(count(|frame| matches!(frame, Frame::Response(_, Ok(Ok(_))))), 2 + pulls);
+    assert_eq!(count(|frame| matches!(frame, Frame::Response(..))), 2 + pulls);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stranger_that_knows_the_id_of_a_source_cannot_read_or_end_it() {
+    let scene = Scene::new().await;
+    let server = &scene.pair.server;
+    let stranger = Station::new();
+    let frames = connect_with_tap(&stranger, server).await;
+
+    // A stream of its own shows the stranger what a pull and a request to close look like.
+    let publisher = Publisher::new();
+    scene.local.keep(publisher.subscribe()).await.unwrap();
+    let own = ActorRef::<Relay>::resolve(&stranger, *scene.local.id()).unwrap().take().await.unwrap();
+    settle().await;
+    drop(own);
+    settle().await;
+    let mut requests = vec![Bytes::new()];
+    for frame in frames.lock().unwrap().iter() {
+        if let Frame::Pull(_, _, request) = frame {
+            requests.push(request.clone());
+        }
+    }
+    assert_eq!(requests.len(), 3);
+
+    // The client's reply has arrived, but is not decoded yet. So the source has no reader, and no claim.
+    scene.local.keep(Streaming::from_iter([1, 2, 3])).await.unwrap();
+    let mut call = Box::pin(scene.remote.take().into_future());
+    assert!(call.as_mut().poll(&mut TaskContext::from_waker(std::task::Waker::noop())).is_pending());
+    settle().await;
+    let source = *server.actors.lock().unwrap().keys().find(|id| *id != scene.local.id()).unwrap();
+    assert!(server.actor(&source).unwrap().is_local_only());
+
+    for id in [source, *scene.local.id()] {
+        for request in &requests {
+            let unknown = SystemError::UnknownActor { actor: id.to_string().into() };
+            assert_eq!(stranger.remote_pull(&id, request.clone()).await, Err(unknown));
+        }
+    }
+    let holds = stranger.connection_to(&source).unwrap().holds.clone();
+    assert!(holds.send(Frame::Claim(0, source)).is_ok());
+    assert!(holds.send(Frame::Release(0)).is_ok());
+    settle().await;
+
+    assert_eq!(read(call.await.unwrap()).await, [1, 2, 3]);
+    scene.assert_nothing_is_left().await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -410,7 +527,6 @@ async fn a_local_call_spawns_no_actor_for_its_stream() {
     let publisher = Publisher::<u64>::new();
     scene.local.keep(publisher.subscribe()).await.unwrap();
     scene.assert_nothing_is_left().await;
-    assert!(MethodInfo::all().all(|method| !method.name().contains("StreamEnd")));
 }
 
 struct OnNode(ActorRef<Relay>);

@@ -141,38 +141,35 @@ async fn a_lost_peer_is_an_error_in_each_form_of_errors() {
         let (_, error) = read(numbers).await;
         assert!(matches!(&error, Some(SystemError::Network(_))), "{errors:?}: {error:?}");
         assert!(error.unwrap().to_string().contains("the line is cut"));
+        // The source has not seen its reader, and waits for it.
+        sleep(Duration::from_secs(10)).await;
         scene.end().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_changed_header_is_named_and_loses_no_item_silently() {
-    for errors in ALL_ERRORS {
-        // The first limit drops the chain, and the others let pulls and small batches pass.
-        for link_length_max in [0, 200, 201, 202, 203] {
-            let scene = Scene::new(Line { errors, link_length_max, ..Line::default() });
-            let (items, error) = read(scene.download(Streaming::from_iter(0..515)).await).await;
-            assert_eq!(items, Vec::<u64>::new(), "{errors:?}");
-            let error = error.unwrap().to_string();
-            assert!(error.contains("the call's header"), "{errors:?}: {error}");
-            scene.end().await;
-        }
+async fn a_cut_reply_is_named_and_loses_no_item_silently() {
+    for reply_length_max in [0, 200, 201, 202, 203] {
+        let scene = Scene::new(Line { reply_length_max, ..Line::default() });
+        let (items, error) = read(scene.download(Streaming::from_iter(0..515)).await).await;
+        assert_eq!(items, Vec::<u64>::new());
+        let error = error.unwrap().to_string();
+        assert!(error.contains("has changed the reply"), "{error}");
+        scene.end().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_quiet_stream_outlasts_a_system_that_changes_timeouts() {
-    for timeout_of_calls in [Duration::from_secs(3), 24 * HOUR] {
-        let scene = Scene::new(Line { timeout: Some(timeout_of_calls), ..Line::default() });
-        let publisher = Publisher::new();
-        let mut numbers = scene.download(publisher.subscribe()).await;
-        assert!(timeout(Duration::from_secs(600), numbers.next()).await.is_err(), "{timeout_of_calls:?}");
-    }
+async fn a_quiet_stream_outlasts_a_system_that_allows_only_short_requests() {
+    let scene = Scene::new(Line { pull_time_max: Duration::from_secs(3), ..Line::default() });
+    let publisher = Publisher::new();
+    let mut numbers = scene.download(publisher.subscribe()).await;
+    assert!(timeout(Duration::from_secs(600), numbers.next()).await.is_err());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_system_that_repeats_failed_calls_repeats_no_item() {
-    let scene = Scene::new(Line { repeats_failed_calls: true, ..Line::default() });
+async fn a_system_that_repeats_pulls_loses_and_repeats_no_item() {
+    let scene = Scene::new(Line { repeats_pulls: true, ..Line::default() });
     let numbers = scene.download(Streaming::from_iter(0..3000)).await;
     assert_eq!(read(numbers).await, (Vec::from_iter(0..3000), None));
     scene.end().await;

@@ -15,27 +15,31 @@ use distributed_actor::{
     error::{CodecError, SystemFailure},
     system::{
         ActorSystem, AnyLocal, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer, Hold,
-        InvocationDecoder, InvocationEncoder, Local, MethodInfo, RemoteCall, Reply, ResultHandler, WeakAnyLocal,
-        WeakLocal, encode_result, execute_distributed_target,
+        InvocationDecoder, InvocationEncoder, Local, MethodInfo, RemoteCall, Reply, ResultHandler, Settings,
+        WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target, serve_pull,
     },
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use serde_json::Value;
-use tokio::{sync::oneshot, time::sleep};
+use tokio::{
+    sync::oneshot,
+    time::{sleep, timeout},
+};
 
-/// What the line between the desks does to calls.
+/// What the line between the desks does to requests.
 pub(super) struct Line {
     pub(super) errors: Errors,
-    /// Longer texts in a chain are cut. 0 drops the chain.
-    pub(super) link_length_max: usize,
-    /// Replaces the timeout of each call.
-    pub(super) timeout: Option<Duration>,
-    pub(super) repeats_failed_calls: bool,
+    /// Longer replies to pulls are cut.
+    pub(super) reply_length_max: usize,
+    /// A pull that takes longer fails. The desks say so in their settings.
+    pub(super) pull_time_max: Duration,
+    /// Loses the reply to each pull, and repeats the pull.
+    pub(super) repeats_pulls: bool,
 }
 
 impl Default for Line {
     fn default() -> Self {
-        Self { errors: Errors::Kept, link_length_max: usize::MAX, timeout: None, repeats_failed_calls: false }
+        let pull_time_max = Duration::from_secs(24 * 3600);
+        Self { errors: Errors::Kept, reply_length_max: usize::MAX, pull_time_max, repeats_pulls: false }
     }
 }
 
@@ -107,6 +111,7 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Json {
 
 pub(super) struct Board {
     line: Line,
+    settings: Settings,
     pub(super) is_cut: AtomicBool,
     pub(super) actors: Mutex<HashMap<Extension, WeakAnyLocal<Desk>>>,
     loans: Mutex<HashMap<Extension, Vec<AnyLocal<Desk>>>>,
@@ -115,8 +120,11 @@ pub(super) struct Board {
 
 impl Board {
     pub(super) fn new(line: Line) -> Self {
+        let mut settings = Settings::default();
+        settings.call_timeout_max = line.pull_time_max;
         Self {
             line,
+            settings,
             is_cut: AtomicBool::new(false),
             actors: Mutex::default(),
             loans: Mutex::default(),
@@ -131,20 +139,6 @@ impl Board {
 }
 
 impl Line {
-    fn carry_header(&self, mut call: RemoteCall, system: &impl ActorSystem, method: &MethodInfo) -> CallHeader {
-        call.timeout = self.timeout.unwrap_or(call.timeout);
-        if self.link_length_max == 0 {
-            call.parent = None;
-        }
-        let mut header = serde_json::to_value(call.header_with_types(system, method)).unwrap();
-        for link in header["chain"].as_array_mut().unwrap() {
-            if let Value::String(text) = &mut link["actor"] {
-                text.truncate(self.link_length_max);
-            }
-        }
-        serde_json::from_value(header).unwrap()
-    }
-
     fn carry_fault(&self, Fault(text, outcome): Fault) -> Fault {
         match self.errors {
             Errors::Kept => Fault(text, outcome),
@@ -174,14 +168,26 @@ impl Desk {
         arguments: Bytes,
         header: CallHeader,
     ) -> Result<Result<Bytes, Bytes>, Fault> {
-        sleep(Duration::from_millis(1)).await;
-        if self.board.is_cut.load(Relaxed) {
-            return Err(Fault("the line is cut".into(), Outcome::NotExecuted));
-        }
+        self.travel().await?;
         let (reply, response) = oneshot::channel();
         let decoder = Decoder(arguments, DecodeContext::new(Self::at(&self.board, &target.desk)));
         execute_distributed_target(&self.board.actor(target)?, method.name(), decoder, Handler(reply), header.into());
         Ok(response.await.unwrap_or(Err(SystemError::Cancelled))?)
+    }
+
+    async fn pull(&self, source: &Extension, request: &[u8]) -> Result<Bytes, Fault> {
+        self.travel().await?;
+        let reply = serve_pull(self.board.actor(source)?, request);
+        let reply = timeout(self.board.line.pull_time_max, reply).await;
+        Ok(reply.map_err(|_| Fault("the pull has taken too long".into(), Outcome::Unknown))??)
+    }
+
+    async fn travel(&self) -> Result<(), Fault> {
+        sleep(Duration::from_millis(1)).await;
+        if self.board.is_cut.load(Relaxed) {
+            return Err(Fault("the line is cut".into(), Outcome::NotExecuted));
+        }
+        Ok(())
     }
 }
 
@@ -226,12 +232,7 @@ impl ActorSystem for Desk {
         call: RemoteCall,
     ) -> Result<R::Value, CallError<R::Error, Fault>> {
         let line = &self.board.line;
-        let arguments = encoder.0.into_bytes();
-        let header = line.carry_header(call, self, method);
-        let mut response = self.send(target, method, arguments.clone(), header.clone()).await;
-        if response.is_err() && line.repeats_failed_calls {
-            response = self.send(target, method, arguments, header).await;
-        }
+        let response = self.send(target, method, encoder.0.into_bytes(), call.header_with_types(self, method)).await;
         let context = DecodeContext::new(self.clone());
         let decoded = match response.map_err(|fault| CallError::System(line.carry_fault(fault)))? {
             Ok(mut value) => R::decode_value(&mut value, &context).map(Ok),
@@ -261,6 +262,20 @@ impl ActorSystem for Desk {
         DecodeContext::current()?;
         let actor = self.board.loans.lock().unwrap().get_mut(id)?.pop()?;
         Some(Arc::new(actor))
+    }
+
+    async fn remote_pull(&self, source: &Extension, request: Bytes) -> Result<Bytes, Fault> {
+        let line = &self.board.line;
+        if line.repeats_pulls {
+            let _lost = self.pull(source, &request).await;
+        }
+        let mut reply = self.pull(source, &request).await.map_err(|fault| line.carry_fault(fault))?;
+        reply.truncate(line.reply_length_max);
+        Ok(reply)
+    }
+
+    fn settings(&self) -> &Settings {
+        &self.board.settings
     }
 }
 

@@ -1,4 +1,4 @@
-//! Streams on a system with its own ids, encoding and errors, which has no code for them.
+//! Streams on a system with its own ids, encoding and errors.
 
 use std::time::Duration;
 
