@@ -2,6 +2,20 @@
 //!
 //! Users depend on the facade crate, `distributed-actor`, with its feature `entities`. To write a store, implement
 //! [`StateStore`].
+//!
+//! # For maintainers
+//! | topic | files |
+//! |---|---|
+//! | how a cell loads and saves its state | `durable/stored.rs` in `actor-core` |
+//! | hosts | `host/`, `host/entity_type.rs` |
+//! | batches, and rows that another transaction has locked | `commit/committer.rs`, `commit/queue.rs` |
+//! | how a ledger is stored | `ledger/mod.rs`, `ledger/journal.rs` |
+//! | why each post runs exactly once, and how it is sent | `posts/mod.rs`, `posts/courier.rs` |
+//! | due times that are wrong, and entities that stay due | `operations/due_times.rs`, `ledger/stuck.rs` |
+//! | what keeps data intact when a store is restored from a backup | `store/versions.rs`, `posts/numbers.rs`, `collections/lineage.rs` |
+//! | exporting, importing and deleting an entity | `operations/mod.rs`, `store/mod.rs`, `store/file/erasure.rs` |
+//! | rows that are stored under a former name of their type | `record/former_kinds.rs` |
+//! | subscriptions to an entity's values | `extensions/entities/live/` in `actor-node` |
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 

@@ -1,4 +1,13 @@
 //! Serves HTTP with JSON, and describes it for clients.
+//!
+//! | topic | files |
+//! |---|---|
+//! | JSON on its way to the actor | `codec/named/piece.rs` in `actor-wire`, `extensions/gateway/json_caller.rs` in `actor-node` |
+//! | the structure of tagged enums and flattened structs | `hidden/` |
+//! | many requests on one WebSocket, and slow clients | `socket/`, `socket/flow.rs` |
+//! | ending a stream when its user's right ends | `server/lease.rs` |
+//! | the TypeScript client | `typescript/`: `connection.ts` chooses between the socket and `fetch`, and `calls.ts` keeps the order and the users of calls |
+//! | that client, against a model of the browser, the network and the gateway | `actor-gateway/tests/clients/simulation/` |
 
 pub(crate) mod admission;
 pub(crate) mod endpoint;

@@ -7,6 +7,20 @@
 //! A macro sees no types, so the generated code asks the compiler. A *probe* such as `<Probe<T>>::IS_RESULT` has an
 //! inherent constant that exists only if `T` meets a bound. Otherwise the constant of a trait applies, which the code
 //! imports with `use .. as _`. A probe works only on a type without generic parameters.
+//!
+//! | topic | files |
+//! |---|---|
+//! | the methods of further impls and of protocols on one reference | `chain.rs`, `numbers.rs` |
+//! | one dispatch table from several impls | `table.rs`, `extension.rs` |
+//! | protocols, and the instances of generic ones | `protocol.rs`, `instance.rs` |
+//! | generic methods | `../method_generics.rs`, `generic_method.rs`, `twins.rs` |
+//! | the bounds that users name for generic callers | `named_list.rs`, `reference.rs` |
+//! | a `fn` for a protocol's `async fn` | `answer.rs` |
+//! | borrowed arguments | `../shape.rs`, `borrowing.rs` |
+//! | errors that cannot be encoded, and the codes of errors | `reply.rs` |
+//! | methods under `#[local]` | `info.rs` |
+//! | the expansion for rust-analyzer | `../editor.rs`, `editor_chain.rs` |
+//! | items from `macro_rules!`, and attributes in `#[cfg_attr]` | `../fragments.rs`, `../conditional.rs` |
 
 mod actor;
 mod answer;

@@ -1,10 +1,8 @@
 //! A node: an actor system that runs in one process and talks to other nodes over any transport.
 //!
-//! This module is a thin layer around [`protocol`](crate::protocol). It owns connections, clocks and tasks.
-//!
 //! Its three main types refer to each other, so all of them are defined here: [`Node`] is what users hold, `Inner` is
 //! the state that all handles of a node share, and a `PeerLink` leads to a peer. Features are [extensions](extension),
-//! which this module never names.
+//! which no layer below them names.
 
 pub(crate) mod extension;
 pub(crate) mod handle;

@@ -4,6 +4,16 @@
 //! are generic. The others are the `Writer` of the encoding with names (`named/`), and `SourceDeserializer`. A type
 //! that asks what comes next also reads from an `Untyped`. All other code sees a type as a `UserType`, and a value as a
 //! `Subject` or a `Slot` (`erased.rs`).
+//!
+//! | topic | files |
+//! |---|---|
+//! | which code is compiled for each user's type | this file, `source.rs`, `untyped.rs` |
+//! | how the sender chooses the encoding | `postcard/plan.rs`, `postcard/choice.rs` |
+//! | finding a stream in a type without making a value of it | `schema/stream_search.rs` |
+//! | adding to a schema without changing its stored hash | `schema/notes.rs` |
+//! | messages that are too long | `substitute.rs`, `named/packed.rs` |
+//! | noticing that another version has renamed a field | `schema/compare.rs`; in opaque types `named/renamed.rs` |
+//! | the file of `assert_compatible` | `schema/text/` |
 
 mod buffer;
 mod context;
