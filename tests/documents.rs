@@ -94,7 +94,7 @@ pages! {
 #[doc = include_str!("../actor-node/src/examples/try_spawn.md")]
 #[doc = include_str!("../actor-node/src/examples/shutdown.md")]
 #[doc = include_str!("../actor-node/src/examples/spawn_on.md")]
-#[doc = include_str!("../actor-node/src/examples/address.md")]
+#[doc = include_str!("../actor-transport/src/examples/address.md")]
 #[doc = include_str!("../actor-core/src/examples/child_with.md")]
 #[doc = include_str!("../actor-core/src/examples/concurrency.md")]
 #[doc = include_str!("../actor-core/src/examples/never_blocks.md")]

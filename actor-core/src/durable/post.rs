@@ -117,7 +117,7 @@ impl Signature {
         String::from_utf8_lossy(&self.name)
     }
 
-    /// Returns how this version writes the arguments, or `None` if `types` are the same.
+    /// Returns how this version writes the arguments, or `None` if `types` are the same. Needs the feature `entities`.
     ///
     /// # Errors
     /// If `types` cannot read them.

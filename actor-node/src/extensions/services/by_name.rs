@@ -99,7 +99,7 @@ impl Node {
     /// - A call that finds no server dials again, and waits for the result. It fails at once if dials are frequent already, or take a
     ///   second to fail.
     /// - Servers that are down are dialed each second. A raised `Limits::backoff_min` or `backoff_max` slows all dials.
-    /// - The connection to a server that has left a host name or a list stays open.
+    /// - The connection to a server that has left a host name or a list is closed once nothing uses it.
     /// - One IP address is one server, except with [`Servers::behind`](crate::Servers::behind). A web page cannot resolve host names.
     ///
     /// # Errors
