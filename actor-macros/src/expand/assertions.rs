@@ -5,7 +5,7 @@
 //! rustc then treats those types as errors that it has already reported, and reports no errors that follow from them.
 
 use proc_macro2::{Ident, Span, TokenStream};
-use quote::{quote, quote_spanned};
+use quote::{ToTokens, quote, quote_spanned};
 
 use super::{
     common::{Common, MethodNames},
@@ -68,12 +68,10 @@ fn sendable(common: &Common<'_>, method: &Method, sent_types: Vec<TokenStream>) 
     for parameter in method.parameters() {
         let ty = common.spelled_out(&parameter.ty);
         if common.is_concrete(&ty) {
-            let (first, _) = tokens::ends(&ty);
-            checks.push(quote_spanned!(first=> let _ = #name::<#ty>;));
+            checks.push(check(name, &ty, tokens::ends(&ty)));
         }
     }
-    let (first, _) = result_ends(method);
-    checks.extend(sent_types.into_iter().map(|sent| quote_spanned!(first=> let _ = #name::<#sent>;)));
+    checks.extend(sent_types.iter().map(|sent| check(name, sent, result_ends(method))));
     if checks.is_empty() {
         return TokenStream::new();
     }
@@ -91,6 +89,14 @@ fn sendable(common: &Common<'_>, method: &Method, sent_types: Vec<TokenStream>) 
         }
     };
     quote!(#function #(#checks)*)
+}
+
+/// Names the function `name` with a type. rustc reports some failures at the whole path, so that spans what the user has written.
+fn check(name: &Ident, ty: &impl ToTokens, (first, last): (Span, Span)) -> TokenStream {
+    let mut name = name.clone();
+    name.set_span(name.span().located_at(first));
+    let end = quote_spanned!(last=> >);
+    quote_spanned!(first=> let _ = #name::<#ty #end;)
 }
 
 /// Returns the types that a method's result is sent as: its value and its error.
