@@ -3,7 +3,7 @@
 use std::{
     future::poll_fn,
     sync::Arc,
-    task::{Poll, Waker},
+    task::{Context, Poll, Waker},
     time::Duration,
 };
 
@@ -78,8 +78,15 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
         if reader.retry_bulk_stream() {
             continue;
         }
-        let received = receive(link, &mut reader, &mut turn).await;
-        if let Some(why) = why_ended(link, &mut reader, received) {
+        let received = poll_fn(|cx| poll_receive(link, &mut reader, &mut turn, cx)).await;
+        // The woken callers run first. Otherwise, they would wait until all further data is processed.
+        if turn.has_woken {
+            yield_now().await;
+            turn = Turn::begin();
+        }
+        if !matches!(received, Ok(1..))
+            && let Some(why) = why_ended(link, &mut reader, received.err())
+        {
             link.end(&why);
             return None;
         }
@@ -120,41 +127,34 @@ async fn finish_batch(link: &Arc<PeerLink>, served: AfterServing, turn: &mut Tur
 }
 
 /// Waits for data on any stream, and makes that stream the current one. Returns the number of bytes, which is 0 at its end.
-async fn receive(link: &PeerLink, reader: &mut ReaderState, turn: &mut Turn) -> Result<usize, TransportError> {
-    let ReaderState { inputs, stream, news, uploads, .. } = reader;
-    let mut has_waited = false;
-    let received;
-    (*stream, received) = poll_fn(|cx| {
-        let received = if uploads.pauses(link, cx) { Poll::Pending } else { inputs.poll_receive(cx) };
-        if received.is_pending() {
-            link.session.send_chunks(news);
-            has_waited = true;
-        }
-        received
-    })
-    .await;
-    if has_waited {
-        *turn = Turn::begin();
-    } else if turn.has_woken {
-        // The woken callers run first. Otherwise, they would wait until all further data is processed.
-        yield_now().await;
-        *turn = Turn::begin();
-    }
-    received
-}
-
-/// Returns why the link ends after a read with this result, or `None` if more data can come.
-fn why_ended(
+#[inline]
+fn poll_receive(
     link: &PeerLink,
     reader: &mut ReaderState,
-    received: Result<usize, TransportError>,
-) -> Option<CloseReason> {
-    let why = match received {
-        Ok(0) if reader.incoming().bytes.is_empty() => CloseReason::EndOfStream,
+    turn: &mut Turn,
+    cx: &mut Context<'_>,
+) -> Poll<Result<usize, TransportError>> {
+    let polled = if reader.uploads.pauses(link, cx) { Poll::Pending } else { reader.inputs.poll_receive(cx) };
+    let Poll::Ready((stream, received)) = polled else {
+        link.session.send_chunks(&mut reader.news);
+        turn.is_waiting = true;
+        return Poll::Pending;
+    };
+    reader.stream = stream;
+    if turn.is_waiting {
+        *turn = Turn::begin();
+    }
+    Poll::Ready(received)
+}
+
+/// Returns why the link ends now that the current stream has ended or failed, or `None` if more data can come.
+#[cold]
+fn why_ended(link: &PeerLink, reader: &mut ReaderState, error: Option<TransportError>) -> Option<CloseReason> {
+    let why = match error {
+        Some(error) => CloseReason::TransportError(error.to_string().into()),
+        None if reader.incoming().bytes.is_empty() => CloseReason::EndOfStream,
         // The stream has ended in the middle of a frame.
-        Ok(0) => CloseReason::Truncated,
-        Ok(_) => return None,
-        Err(error) => CloseReason::TransportError(error.to_string().into()),
+        None => CloseReason::Truncated,
     };
     let goodbye = link.session.peek(|session| session.goodbye_heard().cloned());
     // Streams that are still open may have more data.
@@ -259,11 +259,13 @@ struct Turn {
     began: Instant,
     /// `true` if callers were woken for their replies since the latest read.
     has_woken: bool,
+    /// `true` while the reader waits for data, which lets other tasks run.
+    is_waiting: bool,
 }
 
 impl Turn {
     fn begin() -> Self {
-        Self { began: now(), has_woken: false }
+        Self { began: now(), has_woken: false, is_waiting: false }
     }
 
     fn is_over(&self) -> bool {

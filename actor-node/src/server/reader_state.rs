@@ -57,6 +57,7 @@ impl ReaderState {
 
     /// Turns to the next stream for large messages that waits for data of the first stream, which may have arrived now.
     /// Returns `false` once each of them has been tried.
+    #[inline]
     pub(super) fn retry_bulk_stream(&mut self) -> bool {
         if self.stream.is_none() {
             self.next_retry = 0;
