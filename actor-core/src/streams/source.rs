@@ -204,7 +204,7 @@ impl Source {
                 Err(error) => {
                     // An item that has failed may be there in part.
                     writer.bytes.truncate(before);
-                    summary.end = Some(Err(error));
+                    summary.end = Some(Err(within_limit(error)));
                 }
             }
             let is_full = summary.count == BATCH_COUNT_MAX || writer.bytes.len() >= BATCH_LENGTH_MAX;
@@ -218,6 +218,16 @@ impl Source {
             let _ = catch_panic(move || drop(items));
         }
         Poll::Ready(Batch { bytes: writer.bytes.into_bytes(), summary })
+    }
+}
+
+/// Replaces an error that the system might not be able to carry. The reader would lose the items before it, too.
+fn within_limit(error: SystemError) -> SystemError {
+    match postcard::serialized_size(&error) {
+        Ok(length) if length > PART_LENGTH_MAX => {
+            SystemError::MessageTooLarge { length: length as u64, limit: PART_LENGTH_MAX as u64 }
+        }
+        _ => error,
     }
 }
 

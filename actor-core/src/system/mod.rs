@@ -146,7 +146,7 @@ impl Drop for Ending {
 /// reader holds that actor, and pulls the items from it. So the reader's node has to reach the source's node.
 ///
 /// - The message that contains a stream also contains its random secret. Only a reader with that secret can pull or close the
-///   stream. The source's actor is [local only](AnyLocal::is_local_only), so other nodes cannot stop it.
+///   stream. The source's actor is [local only](AnyLocal::is_local_only), so the system has to refuse to stop or watch it for other nodes.
 /// - Dropping the reader drops the source. So does the release of the reader's hold, when its node is lost.
 /// - While its source is quiet, a stream has one pending pull, which is renewed every 10 s. After 30 s of silence, or if a pull
 ///   fails, the stream ends with [`Network`](SystemError::Network). So it does at a shutdown of the source's system,
@@ -424,7 +424,7 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     ///
     /// - The receiving system passes the actor and the request to [`serve_pull`](crate::serve_pull), and sends the result back.
     ///   If it has no such actor, it replies `UnknownActor`.
-    /// - Carry the bytes unchanged. A reply has at most 32 KiB of items, and the error that ends the stream.
+    /// - Carry the bytes unchanged. A reply has at most 32 KiB of items, and 32 KiB for the error that ends the stream.
     /// - A reply may take 10 s. The runtime drops the future after 30 s, and nothing has to be cancelled then. If the system
     ///   allows a request less time, set [`Settings::call_timeout_max`] to that time.
     /// - Requests may overtake calls, and may be repeated. Each proves its right by the secret of its stream.

@@ -388,6 +388,22 @@ async fn tap(
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_items_before_a_very_long_error_arrive() {
+    let client = Station::new();
+    let server = Station::new();
+    let _frames = connect_with_tap(&client, &server).await;
+    let local = spawn(&server, Relay::default());
+    let remote = ActorRef::<Relay>::resolve(&client, *local.id()).unwrap();
+    let error = SystemError::Opaque { text: "x".repeat(2 << 20).into() };
+    local.keep(Streaming::from_results(futures::stream::iter([Ok(1), Err(error)]))).await.unwrap();
+
+    let mut numbers = remote.take().await.unwrap();
+    assert_eq!(numbers.next().await, Some(Ok(1)));
+    let end = numbers.next().await;
+    assert!(matches!(end, Some(Err(SystemError::MessageTooLarge { .. }))), "{end:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stream_causes_no_failed_call() {
     let client = Station::new();
     let server = Station::new();
