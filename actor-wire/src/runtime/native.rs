@@ -3,7 +3,6 @@
 pub use std::time::Instant;
 use std::{
     future::{pending, poll_fn},
-    hash::{BuildHasher, RandomState},
     pin::pin,
     task::Context,
     time::SystemTime,
@@ -91,8 +90,11 @@ pub fn workers() -> usize {
 }
 
 /// Returns a number that other processes cannot predict.
+///
+/// # Panics
+/// If the operating system has no random bits. A `HashMap` panics then, too.
 #[must_use]
+#[allow(clippy::expect_used, reason = "no program with a hash table gets this far without them")]
 pub fn random() -> u64 {
-    // Each `RandomState` has other keys, which derive from the operating system's randomness.
-    RandomState::new().hash_one(())
+    getrandom::u64().expect("the operating system has random bits")
 }
