@@ -128,6 +128,9 @@ impl PeerIdentity {
     }
 }
 
+/// A program can get a transport with certificates from that transport's own crate, which does not know the node.
+const LACKS_PROOFS: &str = "this node cannot check certificates: enable the feature `tls` of `distributed-actor`";
+
 /// The hook that decides which peer may call which method.
 pub(crate) type Authorize = Box<dyn Fn(&PeerIdentity, &MethodInfo) -> bool + Send + Sync>;
 
@@ -146,8 +149,7 @@ pub(crate) fn check(proof: &Proof, hello: &PeerHello) -> Result<(), Reject> {
             let covers = |name: &str| actor_transport::__private::covers(name, &hello.name);
             certificate.names().iter().any(|name| covers(name) && is_id_for(hello.node, name))
         }
-        // A proof that this build cannot check.
-        _ => false,
+        _ => return Err(Reject::Unauthorized(LACKS_PROOFS.into())),
     };
     if holds { Ok(()) } else { Err(Reject::NotItsName) }
 }
@@ -157,6 +159,9 @@ pub(crate) fn check(proof: &Proof, hello: &PeerHello) -> Result<(), Reject> {
 /// 64 bits of the id are random. The others are a hash of these bits and the name. So a node with a certificate for
 /// another name, or with none, cannot claim this id.
 pub(crate) fn mint_id(proven: &str) -> Result<NodeId, SystemError> {
+    if !proven.is_empty() && !cfg!(feature = "proofs") {
+        return Err(SystemError::Unauthorized { why: LACKS_PROOFS.into() });
+    }
     let mut bits = [0; 16];
     getrandom::fill(&mut bits)
         .map_err(|error| SystemError::BadLimits { why: format!("no random bits for the node's id: {error}").into() })?;
