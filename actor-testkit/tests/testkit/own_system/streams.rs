@@ -389,13 +389,22 @@ async fn tap(
 
 #[tokio::test(start_paused = true)]
 async fn the_items_before_a_very_long_error_arrive() {
+    struct Results(std::vec::IntoIter<Result<u64, SystemError>>);
+    impl Stream for Results {
+        type Item = Result<u64, SystemError>;
+
+        fn poll_next(mut self: Pin<&mut Self>, _: &mut TaskContext<'_>) -> Poll<Option<Self::Item>> {
+            Poll::Ready(self.0.next())
+        }
+    }
+
     let client = Station::new();
     let server = Station::new();
     let _frames = connect_with_tap(&client, &server).await;
     let local = spawn(&server, Relay::default());
     let remote = ActorRef::<Relay>::resolve(&client, *local.id()).unwrap();
     let error = SystemError::Opaque { text: "x".repeat(2 << 20).into() };
-    local.keep(Streaming::from_results(futures::stream::iter([Ok(1), Err(error)]))).await.unwrap();
+    local.keep(Streaming::from_results(Results(vec![Ok(1), Err(error)].into_iter()))).await.unwrap();
 
     let mut numbers = remote.take().await.unwrap();
     assert_eq!(numbers.next().await, Some(Ok(1)));
