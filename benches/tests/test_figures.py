@@ -102,10 +102,10 @@ class Figures(unittest.TestCase):
         self.assertIn("| A | 1 |\n| B | 0.500 |", (self.root / "docs/benchmarks.md").read_text())
 
     def test_a_table_from_another_machine_names_it(self):
-        self.replace("benches/data/waiting.json", '"machine": "', '"machine": "an abacus and ')
+        self.replace("benches/data/overload.json", '"machine": "', '"machine": "an abacus and ')
         self.figures("write")
-        waiting = (self.root / "docs/benchmarks.md").read_text().split("<!-- waiting: ")[1]
-        self.assertIn("on an abacus", waiting)
+        overload = (self.root / "docs/benchmarks.md").read_text().split("<!-- overload: ")[1]
+        self.assertIn("on an abacus", overload)
 
     def test_a_row_whose_winner_depends_on_the_machine_has_none(self):
         self.add_table(r"printf 'new-a\tdistributed-actor\t1\nnew-a\tx\t2\n'")
@@ -182,7 +182,7 @@ class Figures(unittest.TestCase):
         self.figures("speed", "count-local", fails_with=fails_with)
 
     def count_without_building(self):
-        self.replace("benches/tables.toml", 'build = "cargo build --quiet --profile counted', 'build = ":')
+        self.replace("benches/tables.toml", 'instructions]\nbuild = "cargo build', 'instructions]\nbuild = ":')
         self.replace("benches/tables.toml", '"getconf GNU_LIBC_VERSION", "valgrind --version | tr - \' \'"', "")
 
     def test_the_speed_check_fails_from_five_percent(self):
