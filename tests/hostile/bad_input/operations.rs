@@ -63,7 +63,7 @@ fn sources(path: &std::path::Path) -> String {
 
 #[test]
 fn the_documentation_lists_every_operation_that_needs_permission() {
-    let code = sources(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../actor-transport/src"));
+    let code = sources(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../actor-node/src"));
     let mut in_code = operations(&code, "Permission::new(\"");
     let security = include_str!("../../../SECURITY.md");
     for free in ["holds", "release", "release_earlier"] {
