@@ -21,6 +21,8 @@ def manifest(name: str, main: Path, dependencies: str) -> str:
 name = "{name}"
 edition.workspace = true
 
+[lints]
+
 # With an example, cargo enables the features of all dev-dependencies, as it does for tests.
 [[example]]
 name = "{name}"
@@ -49,10 +51,16 @@ def lock_file(releases: list[Path]) -> str:
     head, *packages = Path("Cargo.lock").read_text().split("[[package]]\n")
     for release in releases:
         packages += [one for one in (release / "Cargo.lock").read_text().split("[[package]]\n") if "\nsource = " in one]
-    by_version: dict[tuple[str, ...], str] = {}
+    by_series: dict[tuple[str, str], str] = {}
     for package in packages:
-        by_version.setdefault(tuple(package.splitlines()[:2]), package)
-    return "[[package]]\n".join([head, *by_version.values()])
+        by_series.setdefault(series(package), package)
+    return "[[package]]\n".join([head, *by_series.values()])
+
+
+def series(package: str) -> tuple[str, str]:
+    """Returns the name of a locked package, and its version up to the first number above 0. Cargo builds one version of these."""
+    name, version = package.splitlines()[:2]
+    return name, re.sub(r'("[0.]*\d+).*', r"\1", version)
 
 
 def main() -> None:
