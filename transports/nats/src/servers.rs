@@ -138,12 +138,13 @@ impl Servers {
             // A client that reconnects by itself goes on trying after it is dropped. One attempt is the least it takes.
             .max_reconnects(1)
             .ignore_discovered_servers()
-            .require_tls(self.has_tls())
             .tls_client_config(self.tls_config(authority)?)
             .event_callback(move |event| {
                 let _ = sender.send(event);
                 std::future::ready(())
             });
+        // Without `tls_optional`, the client takes any configuration of TLS for a demand.
+        options = if self.has_tls() { options.require_tls(true) } else { options.tls_optional() };
         if self.access.tls_first {
             options = options.tls_first();
         }
@@ -229,6 +230,7 @@ impl Servers {
             (_, _, Some(tls @ rustls::Error::InvalidMessage(_))) => format!("does not offer TLS: {tls}"),
             #[cfg(feature = "tls")]
             (_, _, Some(tls)) => return transport_security::transport_error(std::io::Error::other(tls.clone())),
+            (ConnectErrorKind::Tls, None, _) if self.has_tls() => "does not offer TLS".into(),
             (ConnectErrorKind::AuthorizationViolation, ..) => {
                 let advice = self.login(authority).and_then(Login::advice).unwrap_or_default();
                 format!("refused this node: Authorization Violation{advice}")
