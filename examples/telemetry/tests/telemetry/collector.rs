@@ -23,7 +23,8 @@ fn a_collector_receives_the_spans_of_both_processes_as_one_trace() {
         .env("OTEL_EXPORTER_OTLP_ENDPOINT", format!("http://{}", collector.address))
         .output()
         .expect("the example starts");
-    assert_eq!(String::from_utf8_lossy(&shop.stderr), "");
+    let log = String::from_utf8_lossy(&shop.stderr);
+    assert!(log.contains("has started") && log.lines().all(|line| line.contains(" INFO ")), "{log}");
     let spans = collector.spans(7);
 
     let find = |service: &str, kind: &str, name: &str| -> Vec<&Span> {
