@@ -34,7 +34,7 @@ strictEqual(wrong.response.status, 400);
 const soldOut = await client.POST("/shop/order", { body: { name: "tea", count: 10 } });
 strictEqual(soldOut.response.status, 422);
 if (soldOut.error && "error" in soldOut.error) {
-  strictEqual(soldOut.error.error.left, 9);
+  strictEqual(soldOut.error.error?.left, 9);
 } else {
   throw new Error("the error has no details");
 }
