@@ -179,6 +179,6 @@ fn difference(old: &str, new: &str) -> String {
         lines.truncate(LINES_SHOWN_MAX);
         lines.concat()
     };
-    let lines = only_in(old, new, '-') + &only_in(new, old, '+');
+    let lines = only_in(old, new, '-') + only_in(new, old, '+').as_str();
     if lines.is_empty() { "only the order of its lines has changed\n".into() } else { lines }
 }

@@ -26,11 +26,11 @@ pub(super) fn print(interface: &InterfaceText) -> String {
     for (id, method) in &interface.methods {
         let mut item = format!("method {}\n", quoted(id));
         for (parameter, schema) in method.parameters() {
-            item += &printer.value(&format!("{INDENT}takes {}:", name(parameter)), schema);
+            item.push_str(&printer.value(&format!("{INDENT}takes {}:", name(parameter)), schema));
         }
-        item += &printer.value(&format!("{INDENT}returns"), method.value());
+        item.push_str(&printer.value(&format!("{INDENT}returns"), method.value()));
         if !matches!(method.error().shape(0), Shape::Opaque(name) if **name == *NEVER) {
-            item += &printer.value(&format!("{INDENT}error"), method.error());
+            item.push_str(&printer.value(&format!("{INDENT}error"), method.error()));
         }
         items.push(item);
     }
@@ -95,7 +95,7 @@ impl Printer {
             Shape::Struct(..) => format!("{{ {parts} }}"),
             _ => SIMPLE.iter().find(|(_, simple)| simple == shape).map_or("unit", |(word, _)| word).into(),
         };
-        text + &self.notes(schema, node)
+        text + self.notes(schema, node).as_str()
     }
 
     /// Returns the label of a type, and writes its definition if it is new.
@@ -141,7 +141,7 @@ impl Printer {
         };
         let mut definition = self.line(|printer| format!("{keyword} {label}{}", printer.notes(schema, node)));
         for member in shape.members() {
-            definition += &self.line(|printer| format!("{INDENT}{}", printer.member(schema, node, member)));
+            definition.push_str(&self.line(|printer| format!("{INDENT}{}", printer.member(schema, node, member))));
         }
         definition
     }
@@ -171,7 +171,7 @@ impl Printer {
             let words = note.to_words();
             let kind = NOTES.iter().find(|(_, letter)| **letter == *words[0]).map_or("", |(kind, _)| kind);
             let content: String = words[1..].iter().map(|word| format!(" {}", name(word))).collect();
-            text += &format!(" [{kind}{content}]");
+            text.push_str(&format!(" [{kind}{content}]"));
         }
         text
     }
