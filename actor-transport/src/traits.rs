@@ -15,8 +15,8 @@ use crate::{Address, DialTarget, Proof, TransportError, connection, sockets};
 /// Opens and accepts connections to addresses of one scheme.
 ///
 /// The session above the transport handles framing, batching, the handshake and limits. A transport over any
-/// `AsyncRead + AsyncWrite` pair returns [`stream_connection`]s, and one over a `Stream` and a `Sink` of messages
-/// returns [`message_connection`]s.
+/// `AsyncRead + AsyncWrite` pair returns [`stream_connection`](crate::stream_connection)s, and one over a `Stream` and a `Sink` of messages
+/// returns [`message_connection`](crate::message_connection)s.
 #[async_trait]
 pub trait Transport: Send + Sync + 'static {
     /// Returns the scheme of this transport's addresses: the part before `://`.
