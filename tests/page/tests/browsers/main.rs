@@ -98,9 +98,10 @@ async fn secure_proxy(server: String) -> SocketAddr {
     let issued = rcgen::generate_simple_self_signed(["localhost".into()]).unwrap();
     let chain = vec![issued.cert.der().clone()];
     let key = issued.signing_key.into();
-    let tls = TlsAcceptor::from(Arc::new(
-        ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap(),
-    ));
+    #[allow(deprecated, reason = "the transports use this provider, too")]
+    let provider = tokio_rustls::rustls::crypto::ring::default_provider();
+    let config = ServerConfig::builder_with_provider(provider.into()).with_safe_default_protocol_versions().unwrap();
+    let tls = TlsAcceptor::from(Arc::new(config.with_no_client_auth().with_single_cert(chain, key).unwrap()));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
