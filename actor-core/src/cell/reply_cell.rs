@@ -5,7 +5,7 @@ use std::{
     task::{Poll, Waker},
 };
 
-use actor_wire::{store_waker, wake};
+use actor_wire::{runtime::try_id, store_waker, wake};
 
 use crate::{
     CallError, SystemError,
@@ -51,6 +51,8 @@ struct ReplyState<V, E, F> {
     /// `true` if the job has failed while its result was kept back.
     has_failed_late: bool,
     caller: Option<Waker>,
+    /// `false` for a caller in `block_on`, such as `main`.
+    is_caller_task: bool,
     result: Option<Result<V, CallError<E, F>>>,
     /// Set if the caller has given up. Counts the reply if it still comes.
     count_late: Option<CountLate<V>>,
@@ -88,8 +90,14 @@ impl<V, E, F> ReplyCell<V, E, F> {
     /// Creates a cell that wakes `caller` even if that has not polled it.
     #[inline]
     pub(crate) fn waking(caller: Option<Waker>) -> Self {
-        let state =
-            ReplyState { stage: ReplyStage::Queued, has_failed_late: false, caller, result: None, count_late: None };
+        let state = ReplyState {
+            stage: ReplyStage::Queued,
+            has_failed_late: false,
+            is_caller_task: caller.is_none() || try_id().is_some(),
+            caller,
+            result: None,
+            count_late: None,
+        };
         Self { state: Mutex::new(state) }
     }
 
@@ -102,8 +110,10 @@ impl<V, E, F> ReplyCell<V, E, F> {
                 state.stage = ReplyStage::Done;
                 state.result.get_or_insert(result);
                 let caller = state.caller.take();
+                let is_caller_task = state.is_caller_task;
                 drop(state);
-                wake_after_methods(caller);
+                // A caller with a thread of its own cannot be stranded on this one, and takes long to wake up.
+                if is_caller_task { wake_after_methods(caller) } else { wake(caller) }
             }
             ReplyStage::Held => {
                 state.result.get_or_insert(result);
@@ -126,6 +136,7 @@ impl<V, E, F> ReplyCell<V, E, F> {
         match state.stage {
             ReplyStage::Queued | ReplyStage::Running | ReplyStage::Held => {
                 store_waker(&mut state.caller, waker);
+                state.is_caller_task = try_id().is_some();
                 Poll::Pending
             }
             ReplyStage::Done => {
