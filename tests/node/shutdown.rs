@@ -390,3 +390,24 @@ fn calls_of_a_node_whose_runtime_has_ended_fail_at_once_and_say_so() {
         timeout(Duration::from_secs(3), all).await.unwrap();
     });
 }
+
+#[test]
+fn messages_that_wait_when_their_runtime_ends_are_dead_letters() {
+    let letters = Arc::new(std::sync::Mutex::new(Vec::new()));
+    let noted = letters.clone();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(async {
+        let server = Node::builder().listen("mem://?").start().await.unwrap();
+        server.register("worker", &server.spawn(Worker::default())).unwrap();
+        let client = Node::builder().on_dead_letter(move |letter| noted.lock().unwrap().push(letter.error.to_string()));
+        let client = client.start().await.unwrap();
+        let worker: ActorRef<Worker> = client.service(server.address(), "worker").unwrap();
+        for _ in 0..100 {
+            worker.seen().send().unwrap();
+        }
+    });
+    drop(runtime);
+    let letters = letters.lock().unwrap();
+    assert_eq!(letters.len(), 100);
+    assert!(letters.iter().all(|error| error.contains("await `shutdown`")), "{letters:?}");
+}

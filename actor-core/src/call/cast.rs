@@ -14,8 +14,8 @@ use tracing::Span;
 
 use super::overdue::limit_message;
 use crate::{
-    ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
-    SystemError, Target,
+    ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, NetworkError, Outcome,
+    RemoteCall, SystemError, Target,
     call::{CallOptions, CallStage, begun_already, has_budget, record, refused},
     cell::{
         ActorCell, Job, Refused, Ticket,
@@ -397,14 +397,41 @@ impl<S: ActorSystem> RemoteMessage<S> {
             }
             return sent;
         }
-        let sender = system.unguarded();
-        let id = id.clone();
-        let waiting = async move {
-            if let Err(error) = sending.await {
-                report(&sender, DeadLetter::new(id.to_string(), method.name(), system_error(&error)));
-            }
-        };
-        internals::execute_delivery(system, Box::pin(waiting)).map_err(|_| SystemError::ShuttingDown.into())
+        let message = WaitingMessage { sender: system.unguarded(), receiver: id.clone(), method, is_over: false };
+        internals::execute_delivery(system, Box::pin(message.wait(sending)))
+            .map_err(|_| SystemError::ShuttingDown.into())
+    }
+}
+
+/// A message that `send` has accepted, and that has not left yet. It becomes a dead letter if it is dropped with its runtime.
+struct WaitingMessage<S: ActorSystem> {
+    sender: S,
+    receiver: S::ActorId,
+    method: &'static MethodInfo,
+    is_over: bool,
+}
+
+impl<S: ActorSystem> WaitingMessage<S> {
+    async fn wait(mut self, sending: BoxFuture<'static, Result<(), S::Error>>) {
+        let sent = sending.await;
+        self.is_over = true;
+        if let Err(error) = sent {
+            self.report(system_error(&error));
+        }
+    }
+
+    fn report(&self, error: SystemError) {
+        report(&self.sender, DeadLetter::new(self.receiver.to_string(), self.method.name(), error));
+    }
+}
+
+impl<S: ActorSystem> Drop for WaitingMessage<S> {
+    fn drop(&mut self) {
+        if !self.is_over {
+            let why =
+                "the sender's runtime has ended while the message was waiting; await `shutdown` before `main` returns";
+            self.report(SystemError::Network(NetworkError::without_node(why)));
+        }
     }
 }
 
