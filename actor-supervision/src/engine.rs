@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, SpawnSystem, Waits, WokenQueue, later};
+use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, OneLine, SpawnSystem, Waits, WokenQueue, later};
 use actor_wire::{now, now_or_never};
 use tokio::sync::{mpsc, oneshot};
 
@@ -134,6 +134,11 @@ impl<S: SpawnSystem> Engine<S> {
                 Ok(()) => self.run(P::ENDS_TOGETHER).await,
                 Err(_) => ExitReason::new(Exit::Shutdown, "its start was cancelled"),
             };
+            // No parent handles this failure, and the program may not await `ended`.
+            if !self.is_below && reason.exit() == Exit::Escalated {
+                let reason = OneLine(&reason);
+                tracing::error!(target: "distributed_actor", %reason, "a supervisor has failed, and stops all its children");
+            }
             self.finish(plan, reason).await;
         })));
         let no_runtime = |_| StartError::new("", ExitReason::new(Exit::Shutdown, "there is no runtime to run it"));

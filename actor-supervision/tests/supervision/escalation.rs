@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use actor_testkit::{CapturedLog, alone_in_virtual_time, in_own_process};
 use distributed_actor::{
     ActorRef, Context, Exit, Terminated, distributed_actor,
     supervision::{Backoff, Child, ChildState, Restart, Strategy, Supervisor},
@@ -107,6 +108,25 @@ async fn a_child_that_cannot_be_started_again_escalates() {
     let reason = tree.ended().await;
     assert_eq!(reason.root().exit(), Exit::StartFailed);
     assert!(reason.to_string().ends_with("a is lame"), "{reason}");
+}
+
+#[test]
+fn only_the_failure_of_the_topmost_supervisor_is_logged() {
+    in_own_process(|| {
+        alone_in_virtual_time(async {
+            let log = CapturedLog::start();
+            let test = Test::new("logged").await;
+            let inner = Supervisor::builder(Strategy::OneForOne).intensity(0, Duration::from_secs(60));
+            let outer = Supervisor::builder(Strategy::OneForOne).intensity(1, Duration::from_secs(60));
+            let tree = test.start(outer.child(Child::new("inner", inner.child(test.child("deep"))))).await;
+            crash(&tree.supervisor("inner").unwrap(), "deep").await;
+            sleep(Duration::from_secs(1)).await;
+            assert_eq!(log.lines(&["a supervisor has failed"]).len(), 0);
+            crash(&tree.supervisor("inner").unwrap(), "deep").await;
+            tree.ended().await;
+            assert_eq!(log.lines(&["ERROR a supervisor has failed", "`deep`", "panicked"]).len(), 1, "{log:?}");
+        });
+    });
 }
 
 /// The running children are stopped in reverse order, once.
