@@ -58,6 +58,8 @@ pub(crate) struct Guests {
     has_users: AtomicBool,
     /// Limits the lines about guests that claim a user.
     claim_lines: LogLimit,
+    /// Limits the lines about guests that call an actor which they were not given.
+    reach_lines: LogLimit,
     /// The key of the ids in `Guest::id_shown_to`, so that guests cannot find out whose an id is by trying names.
     id_key: RandomState,
 }

@@ -58,6 +58,20 @@ impl PeerLink {
     #[cold]
     fn not_given(&self, instance: u64) -> SystemError {
         let cure = self.inner.cure_of_trust();
+        // The caller cannot tell this from an actor that has ended, and may take it for that.
+        if !self.has_left()
+            && self.inner.actors.open_to_peers(instance).is_some()
+            && let Some(line) = self.inner.guests.reach_lines.admit(())
+        {
+            let peer = self.peer();
+            let actor = ActorId::new(self.inner.id, instance);
+            tracing::warn!(
+                %peer,
+                %actor,
+                skipped = line.skipped,
+                "a guest has called an actor that it was not given; register the actor, or {cure}"
+            );
+        }
         let cause = format!("it has ended, or its node has not given it to the caller; to use any reference, {cure}");
         SystemError::ended_because(&ActorId::new(self.inner.id, instance), &cause)
     }

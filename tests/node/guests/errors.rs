@@ -179,3 +179,20 @@ async fn the_error_of_a_nested_call_in_the_outermost_text_shows_a_guest_no_cause
         }
     }
 }
+
+#[test]
+fn a_guests_call_of_a_living_actor_that_it_was_not_given_is_logged_once() {
+    actor_testkit::in_own_process(|| {
+        actor_testkit::alone_in_virtual_time(async {
+            let log = actor_testkit::CapturedLog::start();
+            let ([server, client], _front) = front(true).await;
+            let ended = server.spawn(Shelf::default());
+            ended.stop().await;
+            let living = server.spawn(Shelf::default());
+            for (shelf, lines) in [(&ended, 0), (&living, 1), (&living, 1)] {
+                ActorRef::<Shelf>::resolve(&client, *shelf.id()).unwrap().bump().await.unwrap_err();
+                assert_eq!(log.lines(&["WARN", "was not given", "`NodeBuilder::trust`"]).len(), lines);
+            }
+        });
+    });
+}
