@@ -291,6 +291,17 @@ async fn members_that_cannot_share_their_stores_are_refused() {
         .unwrap();
     third.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(10)).await.unwrap();
     assert_eq!(third.entity::<Counter>("a").add(1).await, Ok(2));
+
+    // Hosts that start before their seed node cannot know of each other. Both report the conflict once they have met.
+    let member = |address: &str| Node::builder().trust(|_| true).listen(address).join(["mem://refused-seed"]);
+    let left = member("mem://refused-left").entities::<Counter>("Counter", Private::default()).start().await.unwrap();
+    let right = member("mem://refused-right").entities::<Counter>("Counter", Private::default()).start().await.unwrap();
+    let _seed = member("mem://refused-seed").start().await.unwrap();
+    for node in [&left, &right] {
+        node.cluster().wait_until(|view| view.alive() == 3, Duration::from_secs(60)).await.unwrap();
+        let health = format!("{:?}", node.health());
+        assert!(health.contains("the entities of Counter fail: several nodes host it"), "{health}");
+    }
 }
 
 /// The calls arrive on three nodes.

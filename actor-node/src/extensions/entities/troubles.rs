@@ -6,7 +6,7 @@ use actor_core::{NodeId, OneLine};
 use actor_entity::EntityId;
 use actor_wire::{lock, now};
 
-use super::{listing::describe_post, names::label, table::Entities};
+use super::{listing::describe_post, names::label, placement::conflict, table::Entities};
 use crate::{
     extensions::cluster::{member::short_id, state::board},
     health::{Problem, ProblemKind},
@@ -33,6 +33,9 @@ pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
         if let Some(error) = report.outage {
             let message = format!("the store of {kind} does not work: {error}");
             problems.push(Problem::new(ProblemKind::StoreDown, BLOCKS_READINESS, message));
+        }
+        if let Some(why) = conflict(&board(inner).view(), kind) {
+            problems.push(Problem::new(ProblemKind::Other, STAYS_READY, format!("the entities of {kind} fail: {why}")));
         }
         if let Some(damage) = report.damage {
             let message = format!("the store of {kind}: {damage}");
