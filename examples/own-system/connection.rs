@@ -3,6 +3,7 @@
 use distributed_actor::error::NetworkError;
 use tokio::{
     io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, BufWriter},
+    sync::{OwnedSemaphorePermit, Semaphore},
     time::timeout,
 };
 
@@ -34,20 +35,19 @@ impl Frame {
     }
 }
 
-/// A request is pending until its response or receipt arrives, even if it is cancelled. So this limit bounds both the outbox
-/// and the peer's mailboxes.
+/// A request is pending until its response or receipt arrives, even if it is cancelled. So this limit on calls and messages
+/// bounds both the outbox and the peer's mailboxes.
 const PENDING_MAX: usize = 1024;
+/// A quiet stream always has a pending pull. So pulls have their own limit, and take no room from calls.
+const PULLS_MAX: usize = 4096;
 /// Room for requests, their cancellations, cancellations that came too late, and responses to the peer.
-const OUTBOX_LENGTH: usize = 4 * PENDING_MAX;
+const OUTBOX_LENGTH: usize = 4 * PENDING_MAX + 2 * PULLS_MAX;
 
 struct Connection {
     peer: NodeId,
-    /// Requests and responses leave through this queue, which keeps them in order.
-    outbox: mpsc::Sender<Bytes>,
-    /// Claims and releases must not be refused, so they bypass the outbox.
-    holds: mpsc::UnboundedSender<Frame>,
+    outbox: Outbox,
     /// This station's requests to the peer.
-    pending: Mutex<HashMap<u64, oneshot::Sender<Response>>>,
+    pending: Mutex<Pending>,
     /// The peer's calls to this station.
     running: Mutex<HashMap<u64, CancelToken>>,
 }
@@ -55,52 +55,105 @@ struct Connection {
 impl Connection {
     /// Queues a request at once, and returns the future of its response.
     fn send(&self, number: u64, method: &str, frame: Frame) -> Result<impl Future<Output = Response>, SystemError> {
-        let frame = frame.encode().map_err(|why| SystemError::Unencodable { method: method.into(), why })?;
+        let bytes = frame.encode().map_err(|why| SystemError::Unencodable { method: method.into(), why })?;
 
         let mut pending = self.pending.lock().unwrap();
-        if self.outbox.is_closed() {
+        if self.outbox.frames.is_closed() {
             return Err(SystemError::UnknownNode { node: self.peer });
         }
-        if pending.len() >= PENDING_MAX || self.outbox.try_send(frame).is_err() {
-            return Err(SystemError::Overloaded { what: format!("too many requests wait for {}", self.peer).into() });
+        let (requests, limit) = match frame {
+            Frame::Pull(..) => (&mut pending.pulls, PULLS_MAX),
+            _ => (&mut pending.calls, PENDING_MAX),
+        };
+        match self.outbox.reserve() {
+            Some(slot) if requests.len() < limit => slot.send(bytes),
+            _ => {
+                let what = format!("too many requests wait for {}", self.peer).into();
+                return Err(SystemError::Overloaded { what });
+            }
         }
         let (reply, response) = oneshot::channel();
-        pending.insert(number, reply);
+        requests.insert(number, reply);
         Ok(async { response.await.unwrap_or(Err(SystemError::Cancelled)) })
     }
 
     /// Reserves a slot in the outbox for the response to a request of the peer.
-    fn reserve(&self) -> io::Result<mpsc::OwnedPermit<Bytes>> {
-        self.outbox.clone().try_reserve_owned().map_err(|_| io::Error::other("the peer has sent too many requests"))
+    fn reserve(&self) -> io::Result<Slot> {
+        self.outbox.reserve().ok_or_else(|| io::Error::other("the peer has sent too many requests"))
     }
 
     fn cancel(&self, number: u64) {
-        if self.pending.lock().unwrap().contains_key(&number)
+        if self.pending.lock().unwrap().calls.contains_key(&number)
             && let Ok(frame) = Frame::Cancel(number).encode()
+            && let Some(slot) = self.outbox.reserve()
         {
-            let _ = self.outbox.try_send(frame);
+            slot.send(frame);
         }
     }
 
     fn is_crowded(&self) -> bool {
-        self.pending.lock().unwrap().len() > PENDING_MAX / 2
+        self.pending.lock().unwrap().calls.len() > PENDING_MAX / 2
+    }
+}
+
+#[derive(Default)]
+struct Pending {
+    calls: HashMap<u64, oneshot::Sender<Response>>,
+    pulls: HashMap<u64, oneshot::Sender<Response>>,
+}
+
+impl Pending {
+    fn remove(&mut self, number: &u64) -> Option<oneshot::Sender<Response>> {
+        self.calls.remove(number).or_else(|| self.pulls.remove(number))
+    }
+}
+
+/// All frames leave through this queue. So no pull overtakes the claim of its stream, and no release overtakes a message.
+#[derive(Clone)]
+struct Outbox {
+    frames: mpsc::UnboundedSender<QueuedFrame>,
+    slots: Arc<Semaphore>,
+}
+
+/// A frame keeps its slot until it is written.
+type QueuedFrame = (Bytes, Option<OwnedSemaphorePermit>);
+
+impl Outbox {
+    fn reserve(&self) -> Option<Slot> {
+        let permit = self.slots.clone().try_acquire_owned().ok()?;
+        Some(Slot { frames: self.frames.clone(), permit })
+    }
+
+    /// Queues a claim or a release, which must not be refused.
+    fn send_anyway(&self, frame: &Frame) {
+        if let Ok(frame) = frame.encode() {
+            let _ = self.frames.send((frame, None));
+        }
+    }
+}
+
+/// Room for one frame in the outbox.
+struct Slot {
+    frames: mpsc::UnboundedSender<QueuedFrame>,
+    permit: OwnedSemaphorePermit,
+}
+
+impl Slot {
+    fn send(self, frame: Bytes) {
+        let _ = self.frames.send((frame, Some(self.permit)));
     }
 }
 
 async fn write_frames(
     output: impl AsyncWrite + Unpin,
-    mut outbox: mpsc::Receiver<Bytes>,
-    mut holds: mpsc::UnboundedReceiver<Frame>,
+    mut frames: mpsc::UnboundedReceiver<QueuedFrame>,
 ) -> io::Result<Infallible> {
     let mut output = BufWriter::new(output);
     loop {
-        let frame = tokio::select! {
-            frame = outbox.recv() => frame.ok_or(io::ErrorKind::BrokenPipe)?,
-            Some(frame) = holds.recv() => frame.encode().map_err(|why| io::Error::other(&*why))?,
-        };
+        let (frame, _permit) = frames.recv().await.ok_or(io::ErrorKind::BrokenPipe)?;
         output.write_u32(frame.len() as u32).await?;
         output.write_all(&frame).await?;
-        if outbox.is_empty() && holds.is_empty() {
+        if frames.is_empty() {
             output.flush().await?;
         }
     }
@@ -120,21 +173,21 @@ impl Station {
         if peers.contains_key(&peer) {
             return Err(io::Error::other(format!("station {peer} is already connected")));
         }
-        let (outbox, frames) = mpsc::channel(OUTBOX_LENGTH);
-        let (holds, hold_frames) = mpsc::unbounded_channel();
-        let connection =
-            Arc::new(Connection { peer, outbox, holds, pending: Mutex::default(), running: Mutex::default() });
+        let (frames, queued) = mpsc::unbounded_channel();
+        let outbox = Outbox { frames, slots: Arc::new(Semaphore::new(OUTBOX_LENGTH)) };
+        let connection = Arc::new(Connection { peer, outbox, pending: Mutex::default(), running: Mutex::default() });
         peers.insert(peer, connection.clone());
 
         let station = self.clone();
         tokio::spawn(async move {
             let Err(why) = tokio::select! {
                 ended = station.read_frames(input, &connection) => ended,
-                ended = write_frames(output, frames, hold_frames) => ended,
+                ended = write_frames(output, queued) => ended,
             };
             // The outbox has closed with the writer, so no further request can become pending.
             station.peers.lock().unwrap().remove(&peer);
-            for (_, reply) in connection.pending.lock().unwrap().drain() {
+            let Pending { calls, pulls } = std::mem::take(&mut *connection.pending.lock().unwrap());
+            for reply in calls.into_values().chain(pulls.into_values()) {
                 let _ = reply.send(Err(SystemError::Network(NetworkError::new(peer, why.to_string()))));
             }
             for (_, token) in connection.running.lock().unwrap().drain() {

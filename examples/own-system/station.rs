@@ -140,8 +140,8 @@ impl ActorSystem for Station {
             self.end_loan(*id);
             return None;
         }
-        let claim = Claim { holds: self.connection_to(id).ok()?.holds.clone(), number: self.fresh_number() };
-        claim.holds.send(Frame::Claim(claim.number, *id)).ok()?;
+        let claim = Claim { outbox: self.connection_to(id).ok()?.outbox.clone(), number: self.fresh_number() };
+        claim.outbox.send_anyway(&Frame::Claim(claim.number, *id));
         Some(Arc::new(claim))
     }
 
@@ -166,13 +166,13 @@ impl Station {
 }
 
 struct Claim {
-    holds: mpsc::UnboundedSender<Frame>,
+    outbox: Outbox,
     number: u64,
 }
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        let _ = self.holds.send(Frame::Release(self.number));
+        self.outbox.send_anyway(&Frame::Release(self.number));
     }
 }
 
@@ -375,7 +375,7 @@ impl Station {
 }
 
 impl Station {
-    fn receive_call(&self, request: Request, place: mpsc::OwnedPermit<Bytes>, connection: Arc<Connection>) {
+    fn receive_call(&self, request: Request, slot: Slot, connection: Arc<Connection>) {
         let number = request.number;
         let method = request.method.as_str().into();
         let (reply, response) = oneshot::channel();
@@ -388,12 +388,12 @@ impl Station {
             connection.running.lock().unwrap().remove(&number);
             let too_long = |why| Frame::Response(number, Err(SystemError::BadReply { method, why })).encode();
             if let Ok(frame) = Frame::Response(number, response).encode().or_else(too_long) {
-                place.send(frame);
+                slot.send(frame);
             }
         });
     }
 
-    fn receive_message(&self, request: Request, place: mpsc::OwnedPermit<Bytes>) {
+    fn receive_message(&self, request: Request, slot: Slot) {
         let receipt = Frame::Response(request.number, Ok(Ok(Bytes::new())));
         let actor = self.actor(&request.actor);
         self.start(request, None);
@@ -402,17 +402,17 @@ impl Station {
                 actor.room().await;
             }
             if let Ok(frame) = receipt.encode() {
-                place.send(frame);
+                slot.send(frame);
             }
         });
     }
 
-    fn receive_pull(&self, number: u64, source: ActorId, request: &[u8], place: mpsc::OwnedPermit<Bytes>) {
+    fn receive_pull(&self, number: u64, source: ActorId, request: &[u8], slot: Slot) {
         let reply = self.actor(&source).map(|source| serve_pull(source, request));
         tokio::spawn(async move {
             let response = async { reply?.await.map(Ok) }.await;
             if let Ok(frame) = Frame::Response(number, response).encode() {
-                place.send(frame);
+                slot.send(frame);
             }
         });
     }

@@ -145,6 +145,7 @@ impl Drop for Ending {
 /// The runtime spawns a small actor for the stream's source, which the system sees in its table until the stream has ended. The
 /// reader holds that actor, and pulls the items from it. So the reader's node has to reach the source's node.
 ///
+/// - A quiet stream keeps its pull pending, so do not count pulls towards a limit on calls.
 /// - The message that contains a stream also contains its random secret. Only a reader with that secret can pull or close the
 ///   stream. The source's actor is [local only](AnyLocal::is_local_only), so the system has to refuse to stop or watch it for other nodes.
 /// - Dropping the reader drops the source. So does the release of the reader's hold, when its node is lost.
@@ -414,6 +415,9 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// [`ActorRef::resolve`](crate::ActorRef::resolve) or [`WeakRef::upgrade`](crate::WeakRef::upgrade) must not, although this
     /// is called for it, too. [`DecodeContext::current`](crate::DecodeContext::current) tells them apart: it returns `Some` only
     /// while a message is decoded. Release the actor when the result is dropped, or when its holder's node is lost.
+    ///
+    /// Keep both in order with the other requests to the actor's node. A stream can break off if its first pull overtakes the claim,
+    /// and a message finds no actor if the release overtakes it.
     #[doc(alias("lease", "reference_counting"))]
     fn hold(&self, id: &Self::ActorId) -> Option<Hold> {
         None

@@ -461,7 +461,7 @@ async fn a_stranger_that_knows_the_id_of_a_source_cannot_read_or_end_it() {
     assert_eq!(requests.len(), 3);
 
     // The client's reply has arrived, but is not decoded yet. So the source has no reader, and no claim.
-    scene.local.keep(Streaming::from_iter([1, 2, 3])).await.unwrap();
+    scene.local.keep(Streaming::from_iter(0..3000)).await.unwrap();
     let mut call = Box::pin(scene.remote.take().into_future());
     assert!(call.as_mut().poll(&mut TaskContext::from_waker(std::task::Waker::noop())).is_pending());
     settle().await;
@@ -474,13 +474,37 @@ async fn a_stranger_that_knows_the_id_of_a_source_cannot_read_or_end_it() {
             assert_eq!(stranger.remote_pull(&id, request.clone()).await, Err(unknown));
         }
     }
-    let holds = stranger.connection_to(&source).unwrap().holds.clone();
-    assert!(holds.send(Frame::Claim(0, source)).is_ok());
-    assert!(holds.send(Frame::Release(0)).is_ok());
+    let outbox = stranger.connection_to(&source).unwrap().outbox.clone();
+    outbox.send_anyway(&Frame::Claim(0, source));
+    outbox.send_anyway(&Frame::Release(0));
     settle().await;
 
-    assert_eq!(read(call.await.unwrap()).await, [1, 2, 3]);
+    assert_eq!(read(call.await.unwrap()).await, Vec::from_iter(0..3000));
     scene.assert_nothing_is_left().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn claims_and_releases_keep_their_order_with_pulls_and_messages() {
+    let client = Station::new();
+    let server = Station::new();
+    let frames = connect_with_tap(&client, &server).await;
+    let local = spawn(&server, Relay::default());
+    let remote = ActorRef::<Relay>::resolve(&client, *local.id()).unwrap();
+    for _ in 0..50 {
+        let counter = read(remote.counters(1).await.unwrap()).await.remove(0);
+        let id = *counter.id();
+        counter.add(1).send().unwrap();
+        drop(counter);
+        settle().await;
+
+        let frames = std::mem::take(&mut *frames.lock().unwrap());
+        let claim = frames.iter().position(|frame| matches!(frame, Frame::Claim(..))).unwrap();
+        let pull = frames.iter().position(|frame| matches!(frame, Frame::Pull(..))).unwrap();
+        let message = frames.iter().rposition(|frame| matches!(frame, Frame::Request(_))).unwrap();
+        let release = frames.iter().rposition(|frame| matches!(frame, Frame::Release(_))).unwrap();
+        assert!(claim < pull && message < release, "{claim} {pull} {message} {release}");
+        assert!(server.actor(&id).is_err());
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -513,7 +537,7 @@ async fn a_reply_that_is_never_decoded_drops_its_source_with_the_loan() {
 #[tokio::test(start_paused = true)]
 async fn more_streams_than_a_station_has_places_wait_for_their_turns() {
     let scene = Scene::new().await;
-    let count = PENDING_MAX as u64 + 100;
+    let count = PULLS_MAX as u64 + 100;
     let others = (0..count).map(|number| Streaming::from_iter([number])).collect();
     let bundle = Bundle { label: String::new(), spare: None, others };
     let tagged = Tagged::Numbers { numbers: Streaming::from_iter([]) };
@@ -530,7 +554,7 @@ async fn streams_in_both_directions_may_take_all_places() {
     let far = ActorRef::<Relay>::resolve(&scene.pair.server, *near.id()).unwrap();
     let publisher = Publisher::new();
     let mut readers = Vec::new();
-    for _ in 0..PENDING_MAX - 1 {
+    for _ in 0..PULLS_MAX - 1 {
         readers.push(scene.download(publisher.subscribe()).await);
         near.keep(publisher.subscribe()).await.unwrap();
         readers.push(far.take().await.unwrap());
@@ -540,6 +564,8 @@ async fn streams_in_both_directions_may_take_all_places() {
     let (down, up) = tokio::join!(scene.remote.take(), far.take());
     readers.extend([down.unwrap(), up.unwrap()]);
     settle().await;
+    // The quiet streams leave room for calls.
+    assert_eq!(scene.remote.take().await.unwrap_err(), CallError::Actor("there is none".into()));
     publisher.publish(1);
     for mut reader in readers {
         assert_eq!(timeout(Duration::from_secs(5), reader.next()).await, Ok(Some(Ok(1))));
