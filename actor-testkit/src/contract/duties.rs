@@ -212,4 +212,9 @@ const DUTIES: &[(&str, &str)] = &[
          a_reader_slows_its_source_and_drops_it references_in_items_keep_their_actors_alive
          a_stream_goes_over_three_systems",
     ),
+    (
+        "A system must treat an actor as unknown if `AnyLocal::is_local_only`, and another system asks to stop or to watch it. \
+         The source of a stream is such an actor, so any peer could otherwise end the stream.",
+        "another_system_cannot_stop_an_actor_that_is_local_only",
+    ),
 ];

@@ -10,13 +10,13 @@ use std::{
     time::Duration,
 };
 
-use actor_core::SystemError;
+use actor_core::{SpawnOptions, SystemError, Terminated, spawn_with};
 use actor_node::{Publisher, Streaming};
 use futures_core::Stream;
 use tokio::{sync::oneshot, time::sleep};
 
 use super::{
-    SystemUnderTest,
+    ProbeActor, SystemUnderTest,
     expect::{ProbeRef, probe, seen_from},
 };
 
@@ -26,6 +26,16 @@ const MANY: u64 = 1500;
 const SHORT: Duration = Duration::from_millis(40);
 /// More items than may wait for a reader, on a way of two hops.
 const UNREAD_MAX: u64 = 10_000;
+
+pub async fn another_system_cannot_stop_an_actor_that_is_local_only<T: SystemUnderTest>(subject: T) {
+    if !T::CARRIES_STREAMS || !T::ENDS_ACTORS_REMOTELY {
+        return;
+    }
+    let (near, far) = subject.pair().await;
+    let actor = spawn_with(&near, SpawnOptions::new().local_only(), |_| ProbeActor::plain());
+    assert_eq!(seen_from::<T>(&far, &actor).stop().await, Terminated::NoSuchActor);
+    assert_eq!(actor.add(1).await.unwrap(), 1);
+}
 
 pub async fn a_stream_goes_there_and_back<T: SystemUnderTest>(subject: T) {
     let Some(echo) = Echo::of(&subject).await else { return };

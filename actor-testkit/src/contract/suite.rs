@@ -114,6 +114,7 @@ macro_rules! system_contract {
                 a_reader_slows_its_source_and_drops_it
                 references_in_items_keep_their_actors_alive
                 a_stream_goes_over_three_systems
+                another_system_cannot_stop_an_actor_that_is_local_only
             }
         }
     };
