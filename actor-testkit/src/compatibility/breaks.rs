@@ -59,7 +59,8 @@ fn with_cure(mismatch: &Mismatch) -> String {
     let cure = match mismatch.cure() {
         Cure::KeepField => return mismatch.to_string(),
         Cure::Default => {
-            "give a new field `#[serde(default)]`; remove a field only after a release in which it has that"
+            "give a new field `#[serde(default)]`; remove a field only after a release in which it has that; keep the name of \
+             a renamed field with `#[serde(rename)]`"
         }
         Cure::OptionalParameter => {
             "make a new parameter an `Option`; remove one only after a release in which it is that"
