@@ -18,11 +18,11 @@ use crate::{congestion::Congestion, delivery_rate::DeliveryRate, pacer::Pacer};
 const WINDOW_MIN: u64 = 128 * 1024;
 /// The minimum in chunks. The sender can go on with some of them while the receiver reports the others.
 const CHUNKS_MIN: u64 = 4;
-/// While no small messages are sent, a short path that keeps running empty gets up to this many times the minimum. Its round
-/// trip understates the window that it needs, because a side that is busy with other work reads its reports or chunks late.
+/// While no small messages are sent, the window may be as long as what the path carries in this time. That keeps the path
+/// full while either side encodes or decodes a large value. A small message that comes all the same waits this long.
+const PATIENCE: Duration = Duration::from_millis(4);
+/// The largest factor by which the window grows beyond its minimum for `PATIENCE`.
 const ALONE: u64 = 4;
-/// Such a window loses one part in this many with each round in which the path has not run empty.
-const NARROWING: u64 = 8;
 /// Divisor for the minimum while small messages are sent, on a path that needs no larger window. The result is four
 /// times what the receiver reports at once.
 const SHARED: u64 = 2;
@@ -86,10 +86,8 @@ pub(crate) struct WindowOut {
     length: u64,
     /// The window that a long path needs, which may be less than the minimum.
     needed: u64,
-    /// The window that keeps a short path from running empty: see [`ALONE`].
-    widened: u64,
-    /// `true` if the latest chunk has filled the window.
-    was_filled: bool,
+    /// Bytes that the path carries in [`PATIENCE`], up to [`ALONE`] times the minimum.
+    in_patience: u64,
     /// Total bytes sent. `arrived` counts those that the receiver has reported.
     sent: u64,
     arrived: u64,
@@ -161,7 +159,7 @@ impl WindowOut {
             (_, Some(_)) if self.length <= self.bounds.least => self.needed.max(self.bounds.least / SHARED),
             (_, Some(_)) => self.length,
             // No small messages are expected, so throughput comes first.
-            (_, None) => self.length.max(self.widened).min(self.most),
+            (_, None) => self.length.max(self.in_patience).min(self.most),
         }
     }
 
@@ -240,10 +238,6 @@ impl WindowOut {
         self.moved = Some(now);
         self.shared = self.shared.filter(|until| *until > now);
         let was_empty = self.is_empty();
-        if was_empty && self.was_filled && !self.is_long() {
-            let least = self.bounds.least;
-            self.widened = self.widened.max(least).saturating_mul(2).min(least.saturating_mul(ALONE));
-        }
         self.sent = self.sent.saturating_add(length as u64);
         // Nothing is queued before these bytes, so their report shows the round trip of the path itself.
         if was_empty && !self.is_empty() {
@@ -263,7 +257,6 @@ impl WindowOut {
             let part = length as f64 / (self.length as f64 * self.congestion.gains(round_trip).pace);
             self.pacer.send(now, round_trip.mul_f64(part.min(1.0)), round_trip.mul_f64(BURST));
         }
-        self.was_filled = self.in_flight() >= self.allowed();
         let length = if self.is_long() { self.allowed() } else { self.length };
         let is_full = self.in_flight() >= length || self.paced_until().is_some();
         let round = self.round.get_or_insert(WindowRound { ends: self.sent, was_full: false });
@@ -322,13 +315,11 @@ impl WindowOut {
         let needed = self.rate.carried_in(round_trip.mul_f64(gain));
         self.needed = if self.is_long() { needed } else { 0 };
         self.length = needed.clamp(self.bounds.least, self.most);
+        self.in_patience = self.rate.carried_in(PATIENCE).min(self.bounds.least.saturating_mul(ALONE));
     }
 
     /// Passes the end of a round on to the estimates of congestion and rate, and starts to drain if the round trip is old.
     fn end_round(&mut self, now: Instant, round: &WindowRound) {
-        if self.was_filled && !self.is_empty() {
-            self.widened = self.widened.saturating_sub(self.widened / NARROWING);
-        }
         if round.was_full && self.is_long() {
             let is_least = self.length <= self.bounds.least;
             self.congestion.end_round(self.rate.per_second(), is_least);
@@ -545,24 +536,6 @@ mod tests {
     }
 
     #[test]
-    fn a_short_path_gets_a_wider_window_for_as_long_as_it_runs_empty() {
-        let mut sending = Sending::new(10_000_000, Duration::from_micros(100));
-        // After the first round, the sender is busy. It reads all reports together, 2 ms after the chunks have left.
-        for (expected, micros) in [(1, 100), (2, 2000), (4, 2000), (4, 2000)] {
-            while sending.window.is_open() {
-                sending.window.send(sending.now, CHUNK as usize);
-            }
-            let in_flight = sending.window.in_flight();
-            assert_eq!(in_flight, expected * WINDOW_MIN);
-            sending.now += Duration::from_micros(micros);
-            assert!(sending.window.arrive(sending.now, in_flight));
-        }
-        // The reports of a path that is the bottleneck itself come one by one.
-        sending.run(2);
-        assert_eq!(sending.window.allowed(), WINDOW_MIN);
-    }
-
-    #[test]
     fn the_window_shrinks_after_some_small_messages_and_grows_again_later() {
         let mut window = WindowOut::new(CHUNK, MOST);
         let now = Instant::now();
@@ -574,7 +547,7 @@ mod tests {
             }
             assert!(window.arrive(now, sent));
             // As on a fast path. Without it, the window is the minimum.
-            window.widened = ALONE * WINDOW_MIN;
+            window.in_patience = ALONE * WINDOW_MIN;
             sent
         };
         // While the round trip is measured.

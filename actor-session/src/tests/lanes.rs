@@ -135,12 +135,10 @@ fn the_window_grows_if_no_small_message_was_sent_for_a_while() {
         for (small, least) in [(0, 512), (3, 512), (4, 32)] {
             let mut pair = Pair::with_streams(&Limits::default(), streams);
             pair.call(1, 2 * MIB);
-            // After this the path is known to be fast, and has run empty twice.
-            for micros in [10, 1000] {
-                pair.client_sends(usize::MAX);
-                pair.now += std::time::Duration::from_micros(micros);
-                pair.server_sends(usize::MAX);
-            }
+            // After this the path is known to be fast, and everything has arrived.
+            pair.client_sends(usize::MAX);
+            pair.now += std::time::Duration::from_micros(10);
+            pair.server_sends(usize::MAX);
             for _ in 0..small {
                 pair.call(2, 1);
                 pair.client_sends(1);
