@@ -4,7 +4,10 @@ use std::{
     borrow::Borrow,
     fmt, mem,
     pin::{Pin, pin},
-    sync::{Arc, OnceLock, atomic::Ordering::Relaxed},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     task::{Context as TaskContext, Poll, ready},
     time::Duration,
 };
@@ -397,24 +400,32 @@ impl<S: ActorSystem> RemoteMessage<S> {
             }
             return sent;
         }
-        let message = WaitingMessage { sender: system.unguarded(), receiver: id.clone(), method, is_over: false };
-        internals::execute_delivery(system, Box::pin(message.wait(sending)))
-            .map_err(|_| SystemError::ShuttingDown.into())
+        let has_result = Arc::new(AtomicBool::new(false));
+        let message =
+            WaitingMessage { sender: system.unguarded(), receiver: id.clone(), method, has_result: has_result.clone() };
+        if let Err(_task) = internals::execute_delivery(system, Box::pin(message.wait(sending))) {
+            has_result.store(true, Relaxed);
+            return Err(SystemError::ShuttingDown.into());
+        }
+        Ok(())
     }
 }
 
 /// A message that `send` has accepted, and that has not left yet. It becomes a dead letter if it is dropped with its runtime.
+///
+/// The system may have taken it just before that. So its outcome is `Unknown`, and the system may report it, too.
 struct WaitingMessage<S: ActorSystem> {
     sender: S,
     receiver: S::ActorId,
     method: &'static MethodInfo,
-    is_over: bool,
+    /// Set once the message has left, or its failure is reported.
+    has_result: Arc<AtomicBool>,
 }
 
 impl<S: ActorSystem> WaitingMessage<S> {
-    async fn wait(mut self, sending: BoxFuture<'static, Result<(), S::Error>>) {
+    async fn wait(self, sending: BoxFuture<'static, Result<(), S::Error>>) {
         let sent = sending.await;
-        self.is_over = true;
+        self.has_result.store(true, Relaxed);
         if let Err(error) = sent {
             self.report(system_error(&error));
         }
@@ -427,9 +438,8 @@ impl<S: ActorSystem> WaitingMessage<S> {
 
 impl<S: ActorSystem> Drop for WaitingMessage<S> {
     fn drop(&mut self) {
-        if !self.is_over {
-            let why =
-                "the sender's runtime has ended while the message was waiting; await `shutdown` before `main` returns";
+        if !self.has_result.load(Relaxed) {
+            let why = "the task that sends the message was dropped, as when `main` returns; await `shutdown` first";
             self.report(SystemError::Network(NetworkError::without_node(why)));
         }
     }
