@@ -5,20 +5,22 @@ use std::{hint::black_box, sync::Once};
 /// The default limit of a message. A program that frees one such message has the same effect on the allocator.
 const BLOCK_LENGTH: usize = 4 * 1024 * 1024;
 
-/// Lets the allocator keep a few megabytes of free memory, instead of returning them to the operating system at once.
+/// Lets each arena of the allocator keep 8 MiB of free memory, instead of returning it to the operating system at once.
 ///
 /// glibc keeps twice as much as the largest block that was freed so far (`M_MMAP_THRESHOLD` in `man mallopt`). A decoded value has many
 /// small blocks, and the buffers of messages are reused. So without this, each large value waits for new pages.
+///
+/// This has no effect on 32 bits, or if the program has set the allocator's thresholds itself.
 pub(crate) fn keep_free_memory() {
     static DONE: Once = Once::new();
-    if cfg!(all(target_os = "linux", target_env = "gnu")) {
+    if cfg!(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64")) {
         // The block is never written, so it takes no pages.
         DONE.call_once(|| drop(black_box(Vec::<u8>::with_capacity(BLOCK_LENGTH))));
     }
 }
 
 #[cfg(test)]
-#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod tests {
     use super::*;
 
