@@ -69,7 +69,8 @@ impl PeerLink {
                 %peer,
                 %actor,
                 skipped = line.skipped,
-                "a guest has called an actor that it was not given; register the actor, or {cure}"
+                "a guest has called an actor that it was not given, or that it has lost in an outage; if the peer \
+                 may call any actor, {cure}"
             );
         }
         let cause = format!("it has ended, or its node has not given it to the caller; to use any reference, {cure}");
