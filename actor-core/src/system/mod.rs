@@ -416,8 +416,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// is called for it, too. [`DecodeContext::current`](crate::DecodeContext::current) tells them apart: it returns `Some` only
     /// while a message is decoded. Release the actor when the result is dropped, or when its holder's node is lost.
     ///
-    /// Keep both in order with the other requests to the actor's node. A stream can break off if its first pull overtakes the claim,
-    /// and a message finds no actor if the release overtakes it.
+    /// If the system tells the actor's node of a hold and of its release, keep these in order with the other requests. A stream can
+    /// break off if its first pull overtakes the hold, and a message finds no actor if the release overtakes it.
     #[doc(alias("lease", "reference_counting"))]
     fn hold(&self, id: &Self::ActorId) -> Option<Hold> {
         None
