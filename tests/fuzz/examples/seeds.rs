@@ -260,6 +260,7 @@ fn others() -> Result<Seeds, Box<dyn Error>> {
         ("address", of_kind(5, b"tcp://127.0.0.1:5301")),
         ("actor", of_kind(5, b"0000000000000000000000000000feed.42")),
         ("traceparent", of_kind(5, b"00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")),
+        ("later_traceparent", of_kind(5, b"10-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-09")),
     ])
 }
 

@@ -283,7 +283,15 @@ fn text(bytes: &[u8]) {
     printed_as_parsed::<Address>(text);
     printed_as_parsed::<ActorId>(text);
     printed_as_parsed::<NodeId>(text);
-    printed_as_parsed::<TraceParent>(text);
+    if let Ok(parent) = text.parse::<TraceParent>() {
+        // A later version is printed as version 00, with its ids but only the flags that 00 has.
+        let ids = format!("-{:032x}-{:016x}-", parent.trace_id(), parent.span_id());
+        assert!(text.contains(&ids), "{text} is printed as {parent}");
+        assert_eq!(parent.to_string().parse(), Ok(parent));
+    }
+    if text.starts_with("00-") {
+        printed_as_parsed::<TraceParent>(text);
+    }
     if let Ok(address) = text.parse::<Address>() {
         assert_eq!(format!("{}://{}", address.scheme(), address.rest()), text);
         assert!(text.len() <= 256);
