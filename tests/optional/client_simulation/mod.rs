@@ -98,6 +98,11 @@ fn a_long_dial_for_a_crashed_server_of_a_host_with_a_silent_address_ends() {
     check_with([1_530_417_543], settings::draw, rules::check);
 }
 
+#[test]
+fn a_connection_outlasts_a_stall_whose_pings_exceed_a_lowered_limit() {
+    check_with([2_055_948_558], settings::draw, rules::check);
+}
+
 fn check(seeds: impl IntoIterator<Item = u64>) {
     check_with(seeds, |_| Default::default(), rules::check);
 }

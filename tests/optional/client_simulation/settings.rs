@@ -94,6 +94,8 @@ fn draw_any(plan: &Plan, random: &mut Random, rarity: usize) -> Limits {
     // A server that restarts again stays for only 1.5 s, and has to be found in that time.
     let restarts = plan.events.iter().filter(|(_, event)| event.ends_node()).count();
     let pause = if restarts > 1 { 500 * MS } else { Duration::MAX };
+    // The pings of a stall arrive together. Those above a lowered `pings_per_second_max` are anomalies.
+    let anomalies = if has_stall { 10 * plan.events.len() as u32 } else { 1 };
     draw! {
         handshake_time_max >= 2 * round_trip;
         handshakes_pending_max >= 1;
@@ -140,7 +142,7 @@ fn draw_any(plan: &Plan, random: &mut Random, rarity: usize) -> Limits {
         write_stall_max >= round_trip + outage;
         reconnect_time_max >= MS;
         drain_time_max >= 10 * SECOND;
-        anomalies_max >= 1;
+        anomalies_max >= anomalies;
         pings_per_second_max >= 1;
         hearsay_per_second_max >= 1;
     }
