@@ -5,7 +5,7 @@ use std::{cell::Cell, time::Duration};
 use actor_testkit::{Network, seeds};
 use distributed_actor::{ActorRef, Node};
 use futures::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
     Kind, MS, SECOND, Service,
@@ -41,7 +41,7 @@ impl Scene {
         Self { node, server, shop: None, client, _network: network }
     }
 
-    /// Keeps calls of 100 ms in flight until a minute and a half after `trouble`. Checks that all is well after the minute.
+    /// Keeps calls of 100 ms in flight through `trouble`. Checks that none fails from a minute after it, and that the node recovers.
     async fn check_job(&self, in_flight: usize, timeout: Duration, trouble: impl Future<Output = ()>) {
         let last_failure = Cell::new(None);
         let is_over = Cell::new(false);
@@ -61,7 +61,9 @@ impl Scene {
             assert_eq!(last_failure.get(), None);
             trouble.await;
             sleep(MINUTE).await;
-            assert!(last_failure.take().is_some(), "the trouble has had no effect");
+            let failed_at = last_failure.take().expect("the trouble has had no effect");
+            // `health` shows an overload for 15 s after its last refusal, so that metrics do not miss it.
+            sleep_until(failed_at + 15 * SECOND).await;
             for _ in 0..30 {
                 assert_eq!(self.node.health(), []);
                 sleep(SECOND).await;
@@ -94,7 +96,8 @@ async fn a_job_recovers_within_a_minute_from_one_call_that_takes_4_s_longer() {
 
 #[tokio::test(start_paused = true)]
 async fn a_job_whose_requests_make_three_calls_recovers_within_a_minute() {
-    for seed in seeds(12) {
+    // With seed 11, requests take nine tenths of their time, and the refusals last longest.
+    for seed in seeds(12).chain([11]) {
         let (in_flight, timeout, queue_time_max) =
             [(26, 10_000, Duration::MAX), (3, 1000, Duration::MAX), (4, 10_000, 500 * MS), (30, 10_000, Duration::MAX)]
                 [seed as usize % 4];
