@@ -151,7 +151,7 @@ async fn a_batch_gets_all_its_replies_and_delays_no_other_actor() {
         let (count, length) = [(100, MB), (1000, 70_000), (20, 4 * MB)][seed as usize % 3];
         let batch = join_all((0..count).map(async |number| {
             sleep(number * (seed as u32 % 4) * MS).await;
-            files.fetch(length, seed as u32 * 50).timeout(MINUTES).await.map(|file| file.len())
+            files.fetch(length, (seed % 30) as u32 * 50).timeout(MINUTES).await.map(|file| file.len())
         }));
         let pings = async {
             for number in 0..30 {

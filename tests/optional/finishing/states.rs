@@ -132,7 +132,7 @@ async fn local_and_remote_callers_leave_the_same_state_whenever_they_give_up() {
         };
         server.register("shop", &near).unwrap();
         let far: ActorRef<Shop> = client.lookup(server.address(), "shop").await.unwrap();
-        let patience = (10 + seed as u32 * 37 % 85) * MS;
+        let patience = (10 + (seed % 85) as u32 * 37 % 85) * MS;
         for (shop, drops) in [(&near, false), (&near, true), (&far, false), (&far, true)] {
             for method in METHODS.into_iter().chain(["browse", "browse_later", "browse_elsewhere"]) {
                 give_up!(shop, method, patience, drops);
