@@ -18,7 +18,8 @@ OPTIONS = {
     "cachePriming": {"enable": False},
     "checkOnSave": False,
     "completion": {"autoimport": {"enable": False}},
-    "diagnostics": {"disabled": ["inactive-code"], "experimental": {"enable": True}},
+    # Debian's rust-analyzer has the first name, and that of Rust 1.100 the second.
+    "diagnostics": {"disabled": ["inactive-code", "inactive_code"], "experimental": {"enable": True}},
 }
 CALL = re.compile(r"let (?P<reply>_reply) = actor\.(?P<method>\w+).*; // (?P<type>.*)")
 
