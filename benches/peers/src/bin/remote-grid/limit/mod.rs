@@ -3,6 +3,8 @@
 //! Its server polls each call once on the task of the connection, and gives it a task only if it waits. Calls that compute or
 //! encode for long get their task at once, so that they use all workers.
 
+#![expect(clippy::disallowed_methods, reason = "the limit checks nothing, and reads only its own messages")]
+
 mod frames;
 
 use std::{
