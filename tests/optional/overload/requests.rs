@@ -186,7 +186,9 @@ impl Case {
         let scene = self.scene(places).await;
         let start = Instant::now();
         let settled = self.timeout.mul_f64(load / (load - 1.0)) + 2 * self.timeout;
-        let end = settled + (8 * SECOND).max(4 * self.timeout);
+        // At least 200 orders count. Among 100, chance alone moves the goodput by a tenth.
+        let time_for_orders = SECOND.mul_f64(200.0 / scene.capacity);
+        let end = settled + time_for_orders.max(8 * SECOND).max(4 * self.timeout);
         scene.offer(self, load, end).await;
         self.judge(&scene, start + settled, start + end, &format!("{places} places, load {load}"))
     }
