@@ -127,6 +127,8 @@ async fn slow_proxy(server: String) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hundred_slow_clients_get_all_their_replies_over_tcp() {
+    // Each client needs four sockets, and macOS allows 256 by default.
+    rlimit::increase_nofile_limit(8192).unwrap();
     let server = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
     server.register("files", &server.spawn_cloned(Files::default())).unwrap();
     let proxy = slow_proxy(server.address().to_string().replace("tcp://", "")).await;
