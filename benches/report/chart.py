@@ -16,9 +16,10 @@ LEGEND = "distributed-actor: orange; written by hand, without a framework: grey;
 Panel = tuple[Row, dict[str, float]]
 
 
-def of_tables(tables: list[Table]) -> str:
+def of_table(table: Table) -> str:
     """Returns a picture of all rows and columns."""
-    return picture([(row, Data.load(table).medians(row)) for table in tables for row in table.rows], 1040, LEGEND)
+    data = Data.load(table)
+    return picture([(row, data.medians(row)) for row in table.rows], 1040, LEGEND)
 
 
 def picture(panels: list[Panel], width: int, legend: str) -> str:

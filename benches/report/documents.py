@@ -52,7 +52,7 @@ def generated() -> dict[str, str]:
         raise Failure(f"no document has the marks for {', '.join(sorted(missing))}")
     spreads = {"Local calls": grid.spread(TABLES["grid"]), "Remote calls": grid.spread(TABLES["remote-grid"])}
     return files | {
-        "docs/benchmarks.svg": chart.of_tables([TABLES["local"], TABLES["remote"]]),
+        "docs/benchmarks.svg": chart.of_table(TABLES["remote"]),
         "docs/load.svg": load_chart.of_table(TABLES["overload"]),
         "docs/speed.svg": speed_chart.of_grids(spreads),
     }
