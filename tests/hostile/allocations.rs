@@ -1,4 +1,4 @@
-//! Allocations for each kind of call. Unlike a time, their number is exact on a busy machine.
+//! Allocations for each kind of call. Unlike a time, their number hardly changes on a busy machine.
 
 use std::time::Duration;
 
@@ -58,16 +58,20 @@ impl Reader {
     }
 }
 
-/// Returns the allocations for one call, rounded, after the method has proved short.
+/// Returns the allocations for one call, rounded.
+///
+/// It takes the least of several rounds. In the first one the method has not proved short. And the watchdog's thread allocates in
+/// real time, which adds to a round that a busy machine delays.
 async fn allocations(call: impl AsyncFn()) -> usize {
-    let mut before = 0;
-    for _ in 0..2 {
-        before = Heap::now().allocations;
+    let mut least = usize::MAX;
+    for _ in 0..3 {
+        let before = Heap::now().allocations;
         for _ in 0..CALLS {
             call().await;
         }
+        least = least.min(Heap::now().allocations - before);
     }
-    (Heap::now().allocations - before + CALLS / 2) / CALLS
+    (least + CALLS / 2) / CALLS
 }
 
 #[test]
