@@ -139,6 +139,10 @@ impl Transport for Watched {
     fn is_local(&self) -> bool {
         true
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 struct WatchedListener {

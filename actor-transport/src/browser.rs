@@ -51,6 +51,10 @@ impl Transport for BrowserTransport {
         let carries = Carries { checksum: true, ..Carries::INTACT };
         Ok(carries.established(address.shown(), (Box::new(receiver), Box::new(sender)), Proven::default()))
     }
+
+    fn is_exposed(&self, address: &Address) -> bool {
+        self.0 == "ws" && !address.is_loopback()
+    }
 }
 
 /// Returns the address of the WebSocket at a path of the server from which the page or the worker was loaded.

@@ -71,18 +71,9 @@ pub trait Transport: Send + Sync + 'static {
 
     /// Returns `true` if traffic on this address is unencrypted and can leave the machine.
     ///
-    /// A node listens on such an address only if the user has explicitly allowed it. Implement this in every
-    /// transport: the default returns `false`, and logs a warning unless the transport [is local](Self::is_local) or the
-    /// address is a loopback address.
-    fn is_exposed(&self, address: &Address) -> bool {
-        if !self.is_local() && !address.is_loopback() {
-            tracing::warn!(
-                address = %address.shown(),
-                "other machines may reach this address, and its transport does not say whether it encrypts; implement `Transport::is_exposed`"
-            );
-        }
-        false
-    }
+    /// A node listens on such an address only if the user has explicitly allowed it. Without encryption, this is usually
+    /// `!address.is_loopback()`.
+    fn is_exposed(&self, address: &Address) -> bool;
 
     /// Returns `true` if connections of this transport never leave the machine.
     ///

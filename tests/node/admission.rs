@@ -75,6 +75,10 @@ impl Transport for From {
         let (reader, writer) = split(self.0.connect(self.1));
         Ok(stream_connection(reader, writer, "server", true))
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 struct Accepting(Address, mpsc::UnboundedReceiver<Box<dyn Connection>>);

@@ -36,6 +36,10 @@ impl Transport for Quoting {
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         Err(TransportError::Other(format!("{address} is down")))
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 #[track_caller]

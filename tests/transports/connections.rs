@@ -10,16 +10,9 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_testkit::{CapturedLog, in_own_process, poll_then_drop};
-use async_trait::async_trait;
+use actor_testkit::poll_then_drop;
 use bytes::{Bytes, BytesMut};
-use distributed_actor::{
-    Node,
-    transport::{
-        Address, Connection, Listener, MemoryTransport, Sender, Transport, TransportError, message_connection,
-        stream_connection,
-    },
-};
+use distributed_actor::transport::{Connection, Sender, TransportError, message_connection, stream_connection};
 use futures::{StreamExt, channel::mpsc, sink, stream};
 use tokio::io::{AsyncWrite, empty};
 
@@ -134,47 +127,5 @@ async fn a_sink_that_only_flushes_is_dropped_by_a_close_and_a_failed_one_is_not_
     for kind in [io::ErrorKind::ConnectionReset, io::ErrorKind::BrokenPipe] {
         let sent = send(&mut *sender, &["a"]).await;
         assert_matches!(&sent, Err(TransportError::Io(error)) if error.kind() == kind);
-    }
-}
-
-/// Has only the required methods. Its addresses look like those of sockets, but it is in memory.
-struct Silent(MemoryTransport);
-
-#[async_trait]
-impl Transport for Silent {
-    fn scheme(&self) -> &str {
-        "silent"
-    }
-
-    async fn listen(&self, address: &Address) -> Result<Box<dyn Listener>, TransportError> {
-        self.0.listen(address).await
-    }
-
-    async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
-        self.0.connect(address).await
-    }
-}
-
-#[test]
-fn a_transport_that_does_not_say_whether_it_is_exposed_starts_with_a_warning() {
-    in_own_process(warns_of_silent_transports);
-}
-
-#[tokio::main(flavor = "current_thread")]
-async fn warns_of_silent_transports() {
-    let log = CapturedLog::start();
-    let node = |address| Node::builder().transport(Silent(MemoryTransport::new())).listen(address);
-    let warnings = || log.lines(&["WARN", "`Transport::is_exposed`"]);
-    for address in ["silent://127.0.0.1:1", "silent://localhost:1", "mem://?"] {
-        node(address).start().await.unwrap();
-    }
-    node("silent://0.0.0.0:1").danger_allow_plaintext().start().await.unwrap();
-    actor_testkit::Network::seeded(1).node().await;
-    assert_eq!(warnings(), [""; 0]);
-    for (before, address) in
-        ["silent://0.0.0.0:1", "silent://[::]:1", "silent://shop.example:1"].into_iter().enumerate()
-    {
-        node(address).start().await.unwrap();
-        assert!(warnings().len() == before + 1 && warnings()[before].contains(address), "{:?}", warnings());
     }
 }

@@ -63,6 +63,10 @@ impl Transport for Starved {
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         self.memory.connect(address).await
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 struct StarvedListener {

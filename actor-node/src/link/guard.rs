@@ -80,6 +80,10 @@ mod tests {
         async fn connect(&self, _: &Address) -> Result<Box<dyn Connection>, TransportError> {
             panic!("on purpose");
         }
+
+        fn is_exposed(&self, _: &Address) -> bool {
+            false
+        }
     }
 
     #[tokio::test]

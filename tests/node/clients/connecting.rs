@@ -42,6 +42,10 @@ impl Transport for FewThreads {
         });
         looking.await.unwrap()
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -284,6 +284,10 @@ impl Transport for Site {
         let (place, user) = address.rest().split_once(":80/").unwrap();
         Ok(self.open(place.parse().unwrap(), user)?.into())
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 /// Returns the user as whom a call runs.

@@ -122,6 +122,10 @@ impl Transport for Lines {
     fn is_local(&self) -> bool {
         true
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 struct Accepting {

@@ -120,6 +120,10 @@ impl Transport for MemoryTransport {
     fn is_local(&self) -> bool {
         true
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 struct Accepting {

@@ -79,6 +79,10 @@ impl Transport for UnixTransport {
     fn is_local(&self) -> bool {
         true
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 /// Returns the absolute path, which is also valid for processes in other directories.

@@ -37,6 +37,10 @@ impl Transport for Ducts {
             _ => Err(io::Error::from(io::ErrorKind::ConnectionRefused).into()),
         }
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 #[async_trait]

@@ -116,6 +116,10 @@ impl Transport for Counting {
         self.0.fetch_add(usize::from(!address.rest().starts_with("10.77.0.2:")), Ordering::Relaxed);
         TcpTransport::new().connect(address).await
     }
+
+    fn is_exposed(&self, address: &Address) -> bool {
+        !address.is_loopback()
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
