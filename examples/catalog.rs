@@ -59,8 +59,11 @@ struct Login {
 
 impl Interceptor for Login {
     async fn around(&self, mut call: Intercepted) -> Result<Ended, Rejection> {
-        let user = call.credential().and_then(|token| self.users.get(token));
-        call.set_user(user.ok_or(Rejection::unauthorized("unknown token"))?);
+        match call.credential().and_then(|token| self.users.get(token)) {
+            Some(user) => call.set_user(user),
+            None if call.user().is_some() => {} // a trusted node has passed its user on
+            None => return Err(Rejection::unauthorized("unknown token")),
+        }
         Ok(call.run().await)
     }
 }

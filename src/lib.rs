@@ -63,6 +63,7 @@
 //! async fn login(mut call: Intercepted) -> Result<Ended, Rejection> {
 //!     match call.credential() {
 //!         Some("anna's token") => call.set_user("anna"),
+//!         _ if call.user().is_some() => {} // a trusted node has passed its user on
 //!         _ => return Err(Rejection::unauthorized("log in first")),
 //!     }
 //!     Ok(call.run().await)

@@ -89,21 +89,28 @@ pub mod standalone {
 
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::connect::login::LoginAnswer;
+    pub use crate::connect::{
+        login::LoginAnswer,
+        logouts::{LogoutListener, listen_for_logouts},
+    };
 
     #[cfg(feature = "entities")]
     pub use actor_entity::CursorError;
 
     #[cfg(feature = "entities")]
-    pub use crate::extensions::entities::live::shared::{LiveRequest, LiveSubscription, LiveValue};
+    pub use crate::extensions::entities::live::{
+        shared::{LiveReads, LiveValue},
+        subscriber::Subscriber,
+        subscription::LiveSubscription,
+    };
     pub use crate::{
         builder::env::DiscoveryFromEnv,
         extensions::{
-            gateway::error_text::text_for_stranger,
+            gateway::{error_text::text_for_stranger, named_actor::has_hooks},
             inspect::overload::overloaded_by_type,
             services::replicas::counts::{ReplicaCounts, replicas_by_name},
         },
-        intercept::names::NameSource,
+        intercept::names::{NameSource, keep_name},
         message::encoded::{ErrorJudge, ErrorReport},
         server::{
             entry::LetIn,

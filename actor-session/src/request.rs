@@ -26,6 +26,8 @@ pub(crate) struct Pending {
     pub(crate) deadline: Option<Instant>,
     pub(crate) trace: Option<[u8; TRACE_LENGTH]>,
     pub(crate) chain: Bytes,
+    /// Replaces `chain` if the peer turns out not to be trusted.
+    pub(crate) untrusted_chain: Option<Box<[u8]>>,
     pub(crate) body: EncodeBuffer,
 }
 

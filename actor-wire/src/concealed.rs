@@ -1,13 +1,17 @@
-//! Keeps the addresses of backends and stores, and the causes of a `TextError`, out of the errors that strangers are sent.
+//! Keeps the addresses of backends and stores, and the causes of errors and exits, out of the errors that strangers are sent.
 //!
 //! An error may be anywhere in a user's value, so this happens while its texts are serialized.
 
 use std::{borrow::Cow, cell::Cell, fmt::Display, mem::DropGuard, sync::OnceLock};
 
-use serde::Serializer;
+use serde::{Serialize, Serializer};
 
 const NOT_SHOWN: &str = "(not shown)";
 const NO_REASON: &str = "the reason stays on the server";
+/// These precede another error with its causes, in the text of an error that has no field for those.
+const BEFORE_QUOTE: [&str; 2] = ["could not start: ", "its reply has failed: "];
+/// Separates a text from its cause.
+const BEFORE_CAUSE: &str = ": ";
 
 static IS_CONCEALED: OnceLock<fn() -> bool> = OnceLock::new();
 
@@ -44,7 +48,7 @@ pub(crate) fn is_concealed() -> bool {
 }
 
 /// Returns the text of an error, in which the errors of nested calls show neither their causes nor their reasons.
-pub(crate) fn brief(error: &dyn Display) -> String {
+pub fn brief(error: &dyn Display) -> String {
     let _restore = DropGuard::new(IS_BRIEF.replace(true), |outer| IS_BRIEF.set(outer));
     error.to_string()
 }
@@ -56,6 +60,31 @@ pub(crate) fn is_brief() -> bool {
 /// Returns a [`reason`] for the `Display` of its error.
 pub(crate) fn displayed(reason: &str) -> &str {
     if is_brief() { NO_REASON } else { reason }
+}
+
+/// Returns the text of an error. If it quotes what [`brief`] leaves out, that part and all that follows is its cause.
+pub(crate) fn text_and_cause(error: &dyn Display) -> (String, Option<String>) {
+    let whole = error.to_string();
+    let brief = brief(error);
+    if whole == brief {
+        return (whole, None);
+    }
+    let shared = whole.bytes().zip(brief.bytes()).take_while(|(one, other)| one == other).count();
+    match whole.match_indices(BEFORE_CAUSE).take_while(|(at, _)| *at <= shared).last() {
+        Some((at, _)) => (whole[..at].into(), Some(whole[at + BEFORE_CAUSE.len()..].into())),
+        None => (brief, Some(whole)),
+    }
+}
+
+/// Writes the causes of an exit reason.
+pub(crate) fn causes<T: Serialize, S: Serializer>(causes: &[T], serializer: S) -> Result<S::Ok, S::Error> {
+    let shown = if is_concealed() { &[] } else { causes };
+    shown.serialize(serializer)
+}
+
+/// Writes an exit reason whose causes are a part of its text.
+pub(crate) fn exit_reason<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    quoting(if is_concealed() { up_to_cause(text) } else { text }, serializer)
 }
 
 /// Writes a text that has nothing but addresses.
@@ -79,17 +108,27 @@ pub fn is_of_dial(why: &str) -> bool {
     address_start(why) == Some(0)
 }
 
-/// Writes a text that may quote another error. All that follows an address is left out, because it may name the host again.
-pub(crate) fn from_address_on<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    if is_concealed() { serializer.serialize_str(&up_to_address(text)) } else { serializer.serialize_str(text) }
+/// Writes a text that may quote another error.
+pub(crate) fn quoting<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    if is_concealed() { serializer.serialize_str(&outermost(text)) } else { serializer.serialize_str(text) }
 }
 
-/// Returns a text without its first address, and without all that follows.
-pub(crate) fn up_to_address(text: &str) -> Cow<'_, str> {
-    match address_start(text) {
-        Some(start) => [&text[..start], NOT_SHOWN].concat().into(),
+/// Returns a text without the causes of the error that it quotes. It also ends at its first address, because what follows may name the host again.
+pub(crate) fn outermost(text: &str) -> Cow<'_, str> {
+    let quote = BEFORE_QUOTE.iter().filter_map(|words| Some(text.find(words)? + words.len())).min();
+    let kept = match quote {
+        Some(start) => &text[..start + up_to_cause(&text[start..]).len()],
+        None => text,
+    };
+    match address_start(kept) {
+        Some(start) => [&kept[..start], NOT_SHOWN].concat().into(),
+        None if kept.len() < text.len() => [kept, BEFORE_CAUSE, NOT_SHOWN].concat().into(),
         None => text.into(),
     }
+}
+
+fn up_to_cause(reason: &str) -> &str {
+    reason.split_once(BEFORE_CAUSE).map_or(reason, |(outermost, _)| outermost)
 }
 
 /// Returns the position of the first address of the form `scheme://rest`.
@@ -97,4 +136,24 @@ fn address_start(text: &str) -> Option<usize> {
     let (before, _) = text.split_once("://")?;
     let is_of_scheme = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '+' | '-' | '.');
     Some(before.trim_end_matches(is_of_scheme).len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::outermost;
+
+    #[test]
+    fn a_text_loses_the_causes_of_the_error_that_it_quotes() {
+        for (text, shown) in [
+            ("the actor could not start: no database: wrong password", "the actor could not start: no database"),
+            ("its reply has failed: Account/anna: the disk is full", "its reply has failed: Account/anna"),
+            (
+                "its reply has failed: it could not start: no database: wrong",
+                "its reply has failed: it could not start",
+            ),
+        ] {
+            assert_eq!(outermost(text), format!("{shown}: (not shown)"));
+        }
+        assert_eq!(outermost("no such item: 7"), "no such item: 7");
+    }
 }

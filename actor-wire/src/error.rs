@@ -184,7 +184,7 @@ pub enum SystemError {
     UnknownActor {
         /// The id that was called, as printed. If the actor has failed or could not start, or has lost its node or its
         /// runtime, that may follow in parentheses.
-        #[serde(serialize_with = "concealed::from_address_on")]
+        #[serde(serialize_with = "concealed::quoting")]
         actor: Box<str>,
     },
     /// The actor has no method of this name. Not executed.
@@ -298,10 +298,10 @@ pub enum SystemError {
     /// The text is not an address, or no transport of this node supports its scheme. Not executed.
     BadAddress {
         /// The text. If it is empty, `why` is the whole message.
-        #[serde(serialize_with = "concealed::from_address_on")]
+        #[serde(serialize_with = "concealed::quoting")]
         address: Box<str>,
         /// The reason why it cannot be used.
-        #[serde(serialize_with = "concealed::from_address_on")]
+        #[serde(serialize_with = "concealed::quoting")]
         why: Box<str>,
     },
     /// The limits of a node contradict each other. Nothing was started.
@@ -348,7 +348,7 @@ pub enum SystemError {
     /// The method's own error, as text, because its node does not send the error's type. Executed.
     Opaque {
         /// The error, as displayed by its node.
-        #[serde(serialize_with = "concealed::from_address_on")]
+        #[serde(serialize_with = "concealed::quoting")]
         text: Box<str>,
     },
     /// The caller cancelled the call before it had ended. The method may have run.
@@ -365,7 +365,7 @@ pub enum SystemError {
     /// The actor was created, but its method under `#[on_start]` failed. Executed.
     StartFailed {
         /// The reason and its causes, in words.
-        #[serde(serialize_with = "concealed::from_address_on")]
+        #[serde(serialize_with = "concealed::exit_reason")]
         why: Box<str>,
     },
     /// The actor's state could not be loaded from its store, or a change could not be saved there.
@@ -378,7 +378,7 @@ pub enum SystemError {
         /// `NotExecuted` if the call has changed nothing, `Unknown` if the store may have saved the change.
         outcome: Outcome,
     },
-    /// A service that speaks another protocol has failed, or an interceptor has panicked.
+    /// A service that speaks another protocol has failed, or an interceptor or a hook has panicked.
     Service {
         /// The method's mangled name.
         method: Box<str>,
@@ -503,7 +503,7 @@ impl SystemError {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub struct NetworkError {
     node: NodeId,
-    #[serde(serialize_with = "concealed::from_address_on")]
+    #[serde(serialize_with = "concealed::quoting")]
     why: Box<str>,
 }
 

@@ -4,7 +4,7 @@ use std::{error::Error, fmt};
 
 use serde::{Deserialize, Serialize};
 
-use crate::NetworkError;
+use crate::{NetworkError, concealed};
 
 /// The maximum number of causes. A longer chain loses causes in the middle, never the root.
 const CAUSES_MAX: usize = 16;
@@ -40,14 +40,15 @@ pub enum Exit {
 /// The reason why an actor ended, with the chain of causes.
 ///
 /// Reasons are ordered by the way the actor ended, then by their text. `Display` prints the chain on one line, with
-/// `: ` before each cause.
+/// `: ` before each cause. Guests and the clients of a gateway get no causes.
 ///
 #[doc = include_str!("examples/exit_reason.md")]
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ExitReason {
     exit: Exit,
-    #[serde(serialize_with = "crate::concealed::from_address_on")]
+    #[serde(serialize_with = "concealed::quoting")]
     why: Box<str>,
+    #[serde(serialize_with = "concealed::causes")]
     causes: Vec<Cause>,
 }
 
@@ -55,7 +56,7 @@ pub struct ExitReason {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Cause {
     exit: Exit,
-    #[serde(serialize_with = "crate::concealed::from_address_on")]
+    #[serde(serialize_with = "concealed::quoting")]
     why: Box<str>,
 }
 
@@ -71,33 +72,37 @@ pub enum Terminated {
     Panicked,
     /// It failed for this reason: for example, it could not start, or it called `ctx.fail(error)`.
     Failed(Box<ExitReason>),
-    /// Its node was lost, could not be reached, or has refused to stop it. Whether the actor still runs there is unknown.
+    /// Its node was lost, or could not be reached. Whether the actor still runs there is unknown.
     ///
     /// An actor system that cannot watch or stop remote actors reports this, too. The text then names what it lacks.
     NodeLost(NetworkError),
     /// There is no such actor: it ended long ago, or never existed.
     NoSuchActor,
+    /// It has not ended, because its node has refused the request to stop it. Only `stop` returns this.
+    Refused {
+        /// The reason for the refusal.
+        #[serde(serialize_with = "concealed::quoting")]
+        why: Box<str>,
+    },
 }
 
 impl ExitReason {
     /// Creates a reason of this kind. `why` describes it in words.
     pub fn new(exit: Exit, why: impl fmt::Display) -> Self {
-        Self { exit, why: text(&why), causes: Vec::new() }
+        let (why, quoted) = concealed::text_and_cause(&why);
+        let causes = quoted.iter().map(|why| Cause { exit, why: text(why) }).collect();
+        Self { exit, why: text(&why), causes }
     }
 
     /// Creates a reason from an actor's own error and its [`source`](Error::source)s. If the error or one of its
     /// sources is an `ExitReason`, the causes of that reason are kept as they are.
     #[doc(hidden)]
     pub fn of_error(exit: Exit, error: &(dyn Error + 'static)) -> Self {
+        if let Some(known) = error.downcast_ref::<Self>() {
+            return Self { exit, ..known.clone() };
+        }
         let mut reason = Self::new(exit, error);
-        let mut next = match error.downcast_ref::<Self>() {
-            Some(known) => {
-                reason.why = text(&known.why);
-                reason.add(known.self_and_causes().skip(1));
-                None
-            }
-            None => error.source(),
-        };
+        let mut next = error.source();
         while let Some(source) = next {
             match source.downcast_ref::<Self>() {
                 Some(known) => {
@@ -180,6 +185,9 @@ impl Cause {
 impl fmt::Display for ExitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.why)?;
+        if concealed::is_brief() {
+            return Ok(());
+        }
         for cause in &self.causes {
             write!(f, ": {}", cause.why)?;
         }
@@ -197,6 +205,7 @@ impl From<&Terminated> for ExitReason {
             Terminated::Failed(reason) => (**reason).clone(),
             Terminated::NodeLost(lost) => lost.into(),
             Terminated::NoSuchActor => Self::new(Exit::NoSuchActor, "there was no such actor"),
+            Terminated::Refused { .. } => Self::new(Exit::Failed, how),
         }
     }
 }
@@ -220,7 +229,11 @@ fn text(of: &dyn fmt::Display) -> Box<str> {
 
 impl fmt::Display for Terminated {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        ExitReason::from(self).fmt(f)
+        match self {
+            // A reason would cut off the end, which names the cure.
+            Self::Refused { why } => write!(f, "its node has refused to stop it: {why}"),
+            _ => ExitReason::from(self).fmt(f),
+        }
     }
 }
 

@@ -15,6 +15,7 @@ const MOVED: &[(&str, &str)] = &[
     ("actor_core::system::remote_call::CallHeader", "actor_core::call::remote_call::CallHeader"),
     ("actor_core::system::remote_call::IncomingCall", "actor_core::call::remote_call::IncomingCall"),
     ("actor_core::system::remote_call::RemoteCall", "actor_core::call::remote_call::RemoteCall"),
+    ("actor_gateway::error::GatewayError", "actor_gateway::gateway::GatewayError"),
 ];
 
 /// Returns the name of a type, with the fixed paths. A name that differs from [`type_name`] is leaked, so ask only while a node is built.

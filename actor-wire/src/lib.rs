@@ -90,7 +90,7 @@ pub use self::{
 pub use self::{
     clock::{FOR_EVER, after},
     codec::{Described, JsonForms, KeptMessage, ParameterType, Piece},
-    concealed::{conceal_addresses_if, is_of_dial, with_shortened_error},
+    concealed::{brief, conceal_addresses_if, is_of_dial, with_shortened_error},
     entity_names::{EntityNames, NameTable},
     error::{ErrorRules, FindCode, FindText, Unexecuted, as_returned, returned_code, system_error},
     future::{now_or_never, store_waker, wake},

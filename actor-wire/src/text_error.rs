@@ -105,7 +105,7 @@ impl TextError {
 
 impl PartialEq for TextError {
     fn eq(&self, other: &Self) -> bool {
-        // `brief` does not travel.
+        // `brief` is only another form of the text.
         (&self.text, self.io_kind, self.code, &self.source) == (&other.text, other.io_kind, other.code, &other.source)
     }
 }
@@ -164,13 +164,14 @@ impl From<TextError> for Flat {
     fn from(error: TextError) -> Self {
         let io_kind = error.io_kind.map(|kind| format!("{kind:?}"));
         let (text, mut causes) = if concealed::is_concealed() {
-            let text = concealed::up_to_address(error.brief()).into_owned();
+            let text = concealed::outermost(error.brief()).into_owned();
             if error.source.is_some() || text != error.text {
                 concealed::note_shortened(format!("{error:#}"));
             }
             (text, Vec::new())
         } else {
-            let causes = error.causes().map(Into::into).collect();
+            let mut causes = error.causes().map(Into::into).collect();
+            forms::push_brief(error.brief.as_deref(), &error.text, &mut causes);
             (error.text, causes)
         };
         forms::push_code(error.code, &mut causes);
@@ -181,8 +182,10 @@ impl From<TextError> for Flat {
 impl From<Flat> for TextError {
     fn from(Flat { text, mut causes, io_kind }: Flat) -> Self {
         let code = forms::pop_code(&mut causes);
+        let brief = forms::pop_brief(&mut causes);
         let named = |name: String| IO_KINDS.iter().copied().find(|kind| format!("{kind:?}") == name);
-        Self::linked(text, causes, io_kind.map(|name| named(name).unwrap_or(ErrorKind::Other))).with_code(code)
+        let io_kind = io_kind.map(|name| named(name).unwrap_or(ErrorKind::Other));
+        Self { brief, code, ..Self::linked(text, causes, io_kind) }
     }
 }
 

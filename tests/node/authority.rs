@@ -142,7 +142,7 @@ async fn the_caller_of_a_refused_stop_is_notified() {
     for remote in [by_id, by_name] {
         for stop in [ActorRef::stop, crate::stopping::stop_after_method] {
             let how = timeout(Duration::from_secs(1), stop(&remote)).await.unwrap();
-            assert_matches!(&how, Terminated::NodeLost(why) if why.to_string().contains("not authorized"));
+            assert_matches!(&how, Terminated::Refused { why } if why.contains("not authorized"));
         }
         assert_matches!(ActorRef::kill(&remote).await, Err(SystemError::Unauthorized { .. }));
         remote.ping().await.unwrap();
@@ -157,6 +157,6 @@ async fn a_guest_that_stops_an_actor_is_notified_of_the_refusal() {
     let (_, connection) = tokio::try_join!(server.accept(far).as_guest(), guest.connect_over(near)).unwrap();
     let remote: ActorRef<Guest> = guest.lookup(&connection, "victim").await.unwrap();
     let how = timeout(Duration::from_secs(1), remote.stop()).await.unwrap();
-    assert_matches!(&how, Terminated::NodeLost(why) if why.to_string().contains("not authorized"));
+    assert_matches!(&how, Terminated::Refused { why } if why.contains("not authorized"));
     remote.ping().await.unwrap();
 }

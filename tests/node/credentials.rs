@@ -116,7 +116,8 @@ async fn each_call_is_checked_by_the_credential_of_its_own_reference() {
     }
     assert_eq!(asked.lock().unwrap()[2], ("user", Some("token of other".into()), Some("north".into())));
     assert_eq!(one.ip().await.unwrap(), Some([127, 0, 0, 1].into()));
-    assert_refused(system(ActorRef::with_credential(&shop, "panic").user().await), "has panicked");
+    let broken = system(ActorRef::with_credential(&shop, "panic").user().await);
+    assert_matches!(broken, SystemError::Service { outcome: distributed_actor::Outcome::NotExecuted, .. });
     assert_eq!(one.downgrade().upgrade().unwrap().user().await.unwrap().unwrap(), "one");
     assert_eq!(server.find::<Shop>("shop").unwrap().user().await.unwrap(), None);
 }

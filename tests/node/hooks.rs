@@ -69,7 +69,7 @@ async fn a_hook_that_panics_where_it_is_asked_allows_nothing() {
     let asks = async {
         tokio::time::sleep(Duration::from_millis(100)).await;
         let error = system(remote.seen().await);
-        assert_matches!(&error, SystemError::Unauthorized { why } if why.contains("panicked"));
+        assert_matches!(&error, SystemError::Service { why, .. } if why.contains("panicked"));
         assert_eq!(error.outcome(), Outcome::NotExecuted);
         assert_eq!(remote.echo(vec![1]).await.unwrap(), [1]);
     };

@@ -83,8 +83,9 @@ async fn metadata_reaches_all_that_follows_from_a_call() {
 }
 
 #[tokio::test]
-async fn metadata_travels_between_nodes() {
-    let (server, client) = pair("tcp://127.0.0.1:0").await;
+async fn metadata_travels_to_a_server_and_back_to_a_trusted_client() {
+    let server = Node::builder().listen("tcp://127.0.0.1:0").trust(|_| true).start().await.unwrap();
+    let client = Node::builder().start().await.unwrap();
     client.introduce(server.id(), server.addresses());
     let there = server.spawn(Station::default());
     crate::support::expose(&there);

@@ -152,7 +152,7 @@ async fn exactly_once_keeps_the_pause_of_a_rate_limit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn live_values_and_logs_carry_the_token_of_an_interceptor_but_not_a_credential() {
+async fn live_values_and_logs_carry_the_token_of_their_reference() {
     let with_hook = |builder: NodeBuilder| {
         builder.admit(|call| match call.credential().and_then(|token| token.split_once('.')) {
             Some((user, _)) => Ok(call.user(user)),
@@ -173,9 +173,11 @@ async fn live_values_and_logs_carry_the_token_of_an_interceptor_but_not_a_creden
         // These must not get the value that another reference of their node has subscribed to.
         let _totals = annas.total().live().await.unwrap();
         let forged = ActorRef::with_interceptor(&wallet, token("forged"));
-        for stranger in [wallet.clone(), ActorRef::with_credential(&wallet, "anna.1"), forged] {
+        for stranger in [wallet.clone(), ActorRef::with_credential(&wallet, "forged"), forged] {
             assert_matches!(stranger.total().live().await, Err(SystemError::Unauthorized { .. }));
         }
+        let mut totals = ActorRef::with_credential(&wallet, "anna.1").total().live().await.unwrap();
+        assert_eq!(totals.next().await, Some(Ok(5)));
     }
 }
 

@@ -155,7 +155,7 @@ async fn a_stop_of_an_entity_that_its_node_refuses_says_so_and_unloads_nothing()
     lamp.switch().await.unwrap();
     for stopping in [lamp.stop(), crate::stopping::stop_after_method(&lamp)] {
         let how = stopping.await;
-        assert_matches!(&how, Terminated::NodeLost(lost) if lost.to_string().contains("Node::stop"));
+        assert_matches!(&how, Terminated::Refused { why } if why.contains("Node::stop"));
     }
     sleep(5 * SECOND).await;
     assert_eq!(LOG.take(), ["start", "switch"]);

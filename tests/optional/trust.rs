@@ -7,8 +7,11 @@ use std::{assert_matches, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, MemoryStore, Node, NodeBuilder, SystemError, distributed_actor,
-    security::{DevelopmentCa, Tls, named},
+    ActorRef, MemoryStore, Node, NodeBuilder, SystemError,
+    cluster::{Key, Registry},
+    distributed_actor,
+    intercept::{Intercepted, Rejection},
+    security::{DevelopmentCa, Identity, Tls, Trust, named},
 };
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
@@ -234,5 +237,59 @@ async fn a_node_that_trusts_the_host_of_its_entities_asks_no_other_server_for_th
         }
         assert_eq!(shop.entity::<Vault>("a").deposit().await, Ok(1));
         assert_eq!(bank.entity::<Vault>("a").deposit().await, Ok(2), "seed {seed}");
+    }
+}
+
+#[tokio::test]
+async fn each_name_of_a_certificate_counts_and_a_refusal_shows_them() {
+    let key = rcgen::KeyPair::generate().unwrap();
+    let names = ["mill", "mill.farm", "mill.farm.svc", "127.0.0.1"].map(String::from);
+    let pem = rcgen::CertificateParams::new(names).unwrap().self_signed(&key).unwrap().pem();
+    let tls =
+        Tls::mutual(Identity::from_pem(&pem, key.serialize_pem()).unwrap(), Trust::from_pem(&pem).unwrap()).unwrap();
+    let builder = || Node::builder().transport(TlsTransport::new(tls.clone()));
+    for (listed, is_trusted) in [("*.farm.svc", true), ("Mill.Farm", true), ("mill", true), ("*.svc", false)] {
+        let server = builder().listen("tls://127.0.0.1:0").trust(named([listed])).start().await.unwrap();
+        server.register("vault", &server.spawn(Vault(0))).unwrap();
+        let client = builder().start().await.unwrap();
+        let vault: ActorRef<Vault> = client.lookup(server.address(), "vault").await.unwrap();
+        let how = vault.stop().await.to_string();
+        let expected = if is_trusted { "it was stopped" } else { "the names `mill`, `mill.farm`, `mill.farm.svc`" };
+        assert!(how.contains(expected), "{listed}: {how}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_stop_is_logged_with_its_cure_for_an_actor_and_for_an_entity() {
+    for is_entity in [false, true] {
+        let (log, _guard) = Log::begin(Level::WARN);
+        let vaults =
+            distributed_actor::entities::Entities::new(MemoryStore::new()).open_to_guests().guest_methods(["deposit"]);
+        let server = Node::builder().listen("mem://?").entities::<Vault>("Vault", vaults).start().await.unwrap();
+        server.register("vault", &server.spawn(Vault(0))).unwrap();
+        let guest = Node::builder().start().await.unwrap();
+        guest.connect(server.address()).await.unwrap();
+        let vault =
+            if is_entity { guest.entity("a") } else { guest.lookup::<Vault>(server.address(), "vault").await.unwrap() };
+        assert_matches!(vault.stop().await, distributed_actor::Terminated::Refused { .. });
+        assert_eq!(log.lines(&["refused to stop", "`NodeBuilder::trust`"]).len(), 1, "{}", log.text());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guard_knows_the_names_and_groups_that_an_actor_has_had_in_the_cluster() {
+    let network = Network::seeded(1);
+    let guard = async |mut call: Intercepted| {
+        if call.is_for("admin") { Err(Rejection::forbidden("closed")) } else { Ok(call.run().await) }
+    };
+    let [server, client] = network.cluster(|node| node.intercept(guard)).await;
+    let registry = Registry::of(&server).unwrap();
+    let [with_name, in_group, other] = [(); 3].map(|()| server.spawn(Vault(0)));
+    registry.claim("admin", &with_name).unwrap().release();
+    let group = Key::new("admin");
+    registry.join(&group, &in_group).unwrap();
+    assert!(registry.leave(&group, &in_group));
+    for (vault, is_open) in [(&with_name, false), (&in_group, false), (&other, true)] {
+        assert_eq!(client.resolve::<Vault>(vault.id()).unwrap().deposit().await.is_ok(), is_open);
     }
 }

@@ -77,6 +77,9 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     /// from this call carry it, too, on other nodes as well, unless they set another value for the key. The keys and
     /// values of a call may have 4,096 bytes together.
     ///
+    /// A value always reaches the actor that this call is for. Of the calls that follow, one to a guest carries it only if the
+    /// guest is logged in as the call's user. One to an untrusted server carries no `authorization`, `cookie` or `api-key`.
+    ///
     #[doc = include_str!("../examples/metadata.md")]
     pub fn metadata(mut self, key: &str, value: &str) -> Self {
         self.options.extras.get_or_insert_default().metadata.set(key, value);
@@ -248,8 +251,7 @@ impl CallOptions {
         let trace = self.trace(header.parent.as_ref().and_then(CallScope::trace), system);
         header.rare = self.rare_fields(trace);
         if let Some(own) = self.added_metadata(trace, system) {
-            let inherited = header.parent.as_ref().and_then(|parent| parent.0.metadata.clone());
-            header.parent = Some(CallScope::with_own_metadata(header.parent, &own, inherited)?);
+            header.parent = Some(CallScope::with_own_metadata(header.parent.as_ref(), &own)?);
         }
         Ok(header)
     }
@@ -307,14 +309,10 @@ impl CallOptions {
     /// to it.
     pub(crate) fn open_one_way(&self, system: &impl ActorSystem) -> Result<Header, SystemError> {
         let trace = self.trace(current_trace(), system);
-        let own = self.added_metadata(trace, system);
-        let inherited = current_metadata();
-        let parent = if own.is_some() || inherited.is_some() {
-            let own = own.unwrap_or_default();
-            Some(CallScope::with_own_metadata(None, &own, inherited)?)
-        } else {
-            None
-        };
+        let mut parent = current_metadata().map(CallScope::of_message);
+        if let Some(own) = self.added_metadata(trace, system) {
+            parent = Some(CallScope::with_own_metadata(parent.as_ref(), &own)?);
+        }
         let mut header =
             Header { timeout: FOR_EVER, deadline: None, parent, rare: self.rare_fields(trace), ..Header::default() };
         if let Some(timeout) = self.timeout {

@@ -109,8 +109,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// log, trace or stored post. Clones of the reference have it, and so does its conversion to a protocol. A copy in a
     /// message to another node does not.
     ///
-    /// - Calls within one node are not checked, and `stop` and links carry no credential. Nor do live values,
-    ///   unless the reference has an [interceptor](Self::with_interceptor).
+    /// - Calls within one node are not checked, and `stop` and links carry no credential. Messages, streams and subscriptions do.
     /// - It has to fit into 8 KiB together with the call's metadata. Otherwise the call fails with `Unencodable`.
     /// - It is readable on a connection without encryption, and on the nodes that relay a connection.
     ///
@@ -170,9 +169,9 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// An entity is unloaded, on whichever node it runs. Later calls load it again. The result is
     /// [`Terminated::Stopped`] once it was unloaded, or if it was not loaded.
     ///
-    /// If the actor's node refuses the request, the actor goes on running. The result is then [`Terminated::NodeLost`], with the
-    /// text of [`Unauthorized`](crate::SystemError::Unauthorized). Another actor system says so in the same way if it cannot stop or
-    /// watch remote actors, but it reports no refusal.
+    /// If the actor's node refuses the request, the actor goes on running. The result is then [`Terminated::Refused`], and the
+    /// log names the cure. Another actor system reports no refusal. It returns [`Terminated::NodeLost`] if it cannot stop or watch
+    /// remote actors.
     ///
     #[doc = include_str!("../examples/stop.md")]
     #[doc(alias = "stop_gracefully")]

@@ -1,7 +1,5 @@
 //! Keys and values that callers add to a call.
 
-use std::sync::Arc;
-
 use actor_wire::forms::USER;
 
 use crate::SystemError;
@@ -20,12 +18,13 @@ pub(crate) struct Metadata {
     lengths: Vec<(usize, usize)>,
 }
 
-/// The two sources of a call's metadata.
-pub(super) struct MetadataParts {
-    /// What the caller has set for this call.
-    pub(crate) own: Metadata,
-    /// The metadata of the method that makes the call.
-    pub(crate) inherited: Arc<Metadata>,
+/// Tells the values that were set for one call from those that it inherits.
+#[derive(Clone, Copy, Default)]
+pub(super) struct OwnValues {
+    /// The own values are the last ones of the metadata.
+    pub(super) count: u32,
+    /// `true` if they name another user than the inherited values do.
+    pub(super) has_other_user: bool,
 }
 
 impl Metadata {
@@ -56,10 +55,6 @@ impl Metadata {
         self.lengths.push((key.len(), value.len()));
     }
 
-    pub(crate) fn remove(&mut self, key: &str) {
-        *self = self.iter().filter(|(known, _)| *known != key).collect();
-    }
-
     pub(crate) fn is_empty(&self) -> bool {
         self.lengths.is_empty()
     }
@@ -74,16 +69,15 @@ impl Metadata {
         })
     }
 
-    /// Returns these values and, for keys that are not here, the `inherited` ones.
+    /// Returns the number of values.
+    pub(super) fn len(&self) -> usize {
+        self.lengths.len()
+    }
+
+    /// Returns the `inherited` values for the keys that are not here, followed by these.
     pub(crate) fn inherit(&self, inherited: Option<&Self>) -> Result<Self, SystemError> {
         let all = match inherited {
-            Some(inherited) => {
-                let mut all = inherited.clone();
-                for (key, value) in self.iter() {
-                    all.set(key, value);
-                }
-                all
-            }
+            Some(inherited) => inherited.iter().filter(|(key, _)| self.get(key).is_none()).chain(self.iter()).collect(),
             None => self.clone(),
         };
         let length = all.text.len();

@@ -14,7 +14,7 @@ use actor_wire::{
 
 use super::{
     header::Header,
-    metadata::{Metadata, MetadataParts},
+    metadata::{Metadata, OwnValues},
     trace::{TRACE_STATE, checked_trace_state},
     waits::Waits,
 };
@@ -41,8 +41,8 @@ pub(crate) struct ScopeData {
     method: Cow<'static, str>,
     pub(crate) header: Header,
     pub(crate) metadata: Option<Arc<Metadata>>,
-    /// Set if the scope is that of one call which adds values to the metadata of a user.
-    metadata_parts: Option<Arc<MetadataParts>>,
+    /// The part of `metadata` that was set for the call which is made with this scope. The scope of a method has none.
+    own_values: OwnValues,
     /// The node that calls made by this one come from, if it is not this node.
     peer: Option<Peer>,
     /// Cancelled when the parent no longer waits for this call.
@@ -118,7 +118,7 @@ impl CallScope {
             method,
             header,
             metadata,
-            metadata_parts: None,
+            own_values: OwnValues::default(),
             peer,
             given_up: OnceLock::new(),
             original: None,
@@ -174,7 +174,7 @@ impl CallScope {
             method: "".into(),
             header: Header::default(),
             metadata,
-            metadata_parts: None,
+            own_values: OwnValues::default(),
             peer,
             given_up: OnceLock::new(),
             original: None,
@@ -184,45 +184,51 @@ impl CallScope {
         }))
     }
 
-    /// Returns this scope with other metadata, for the calls that are made with it.
-    #[cold]
-    pub(crate) fn with_metadata(parent: Option<Self>, metadata: Metadata) -> Self {
-        let metadata = Some(Arc::new(metadata));
-        match parent {
-            Some(parent) => parent.changed(parent.0.call, metadata),
-            None => Self::outside(None, metadata),
-        }
+    /// Creates the scope of a one-way message. It has the metadata of the method that sends it, but begins a new chain.
+    pub(crate) fn of_message(inherited: Arc<Metadata>) -> Self {
+        Self::outside(None, Some(inherited))
     }
 
-    /// Returns `parent` with the metadata of one call: the values that its caller has set, and the `inherited` ones.
-    pub(crate) fn with_own_metadata(
-        parent: Option<Self>,
-        own: &Metadata,
-        inherited: Option<Arc<Metadata>>,
-    ) -> Result<Self, SystemError> {
-        let mut scope = Self::with_metadata(parent, own.inherit(inherited.as_deref())?);
-        if let Some(inherited) = inherited
-            && !own.is_empty()
-            && inherited.user().is_some()
-        {
-            let parts = MetadataParts { own: own.clone(), inherited };
-            Arc::make_mut(&mut scope.0).metadata_parts = Some(Arc::new(parts));
-        }
+    /// Returns `parent` with values that are set for one call.
+    pub(crate) fn with_own_metadata(parent: Option<&Self>, own: &Metadata) -> Result<Self, SystemError> {
+        let Some(parent) = parent else {
+            let mut scope = Self::outside(None, Some(Arc::new(own.inherit(None)?)));
+            Arc::make_mut(&mut scope.0).own_values = OwnValues { count: own.len() as u32, has_other_user: false };
+            return Ok(scope);
+        };
+        let all = own.inherit(parent.metadata())?;
+        let earlier = parent.own_metadata().filter(|(key, _)| own.get(key).is_none()).count();
+        let has_other_user = parent.0.own_values.has_other_user || all.user() != parent.user();
+        let mut scope = parent.changed(parent.0.call, Some(Arc::new(all)));
+        Arc::make_mut(&mut scope.0).own_values = OwnValues { count: (earlier + own.len()) as u32, has_other_user };
         Ok(scope)
     }
 
-    /// Returns this scope with only the metadata that a guest with this user may see.
+    /// Returns a scope for calls that are repeated long after this one. It has only the peer, and the metadata without the trace state.
+    pub(crate) fn to_lasting(&self) -> Self {
+        let is_kept = |(key, _): &(&str, &str)| *key != TRACE_STATE;
+        let metadata = self.metadata().map(|metadata| Arc::new(metadata.iter().filter(is_kept).collect()));
+        let count = self.own_metadata().filter(is_kept).count() as u32;
+        let mut scope = Self::outside(self.0.peer.clone(), metadata);
+        Arc::make_mut(&mut scope.0).own_values = OwnValues { count, ..self.0.own_values };
+        scope
+    }
+
+    /// Returns the metadata that a call with this scope inherits, and the user of the call that has had it.
     ///
-    /// That is none of another user's call, except for the values that a method has set for this very call.
+    /// That leaves out the values that were set for this very call. In [`to_chain`](Self::to_chain), those come last.
     #[doc(hidden)]
-    #[must_use]
-    pub fn as_shown_to(&self, user: Option<&str>) -> Self {
-        let is_of_other = |metadata: &Metadata| metadata.user().is_some_and(|named| Some(named) != user);
-        let metadata = match &self.0.metadata_parts {
-            Some(parts) if is_of_other(&parts.inherited) => Some(Arc::new(parts.own.clone())),
-            _ => self.0.metadata.clone(),
-        };
-        self.changed(self.0.call, metadata.filter(|metadata| !is_of_other(metadata)))
+    pub fn inherited_metadata(&self) -> (impl Iterator<Item = (&str, &str)>, Option<&str>) {
+        let user = if self.0.own_values.has_other_user { None } else { self.user() };
+        (self.metadata().into_iter().flat_map(Metadata::iter).take(self.inherited_count()), user)
+    }
+
+    fn own_metadata(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.metadata().into_iter().flat_map(Metadata::iter).skip(self.inherited_count())
+    }
+
+    fn inherited_count(&self) -> usize {
+        self.metadata().map_or(0, Metadata::len) - self.0.own_values.count as usize
     }
 
     /// Returns a copy of `other` with the metadata and the trace of this scope, where this has them. Without `other`,
@@ -262,7 +268,7 @@ impl CallScope {
         let mut data = ScopeData::clone(&self.0);
         data.call = call;
         data.metadata = metadata;
-        data.metadata_parts = None;
+        data.own_values = OwnValues::default();
         data.original.get_or_insert_with(|| self.clone());
         Self(Arc::new(data))
     }
@@ -297,8 +303,7 @@ impl CallScope {
     /// If the metadata becomes too long.
     pub fn and_metadata(self, key: &str, value: &str) -> Result<Self, SystemError> {
         let added: Metadata = [(key, value)].into_iter().collect();
-        let all = added.inherit(self.metadata())?;
-        Ok(Self::with_metadata(Some(self), all))
+        Self::with_own_metadata(Some(&self), &added)
     }
 
     /// Returns this scope with a W3C `tracestate` for the calls that are made with it. For gateways to other protocols.

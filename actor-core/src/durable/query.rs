@@ -6,7 +6,6 @@ use crate::{
     ActorSystem, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DistributedActor, FailureOf,
     Method, SpawnSystem, SystemError, Target, ThrownOf, ValueOf,
     call::{CallStage, begun_already},
-    context::trace::TRACE_STATE,
     system::{
         TargetPlace,
         instance::info_of,
@@ -38,8 +37,12 @@ impl<M: Method<A>, A: Callable<System: LiveSystem> + ?Sized + 'static> Call<'_, 
     /// crashes, and does not keep an idle entity loaded.
     ///
     /// Equal subscriptions of one node share each evaluation. If the method has a context or is an `async fn`, they also
-    /// need equal [metadata](Self::metadata) for that. The call's timeout applies until the first result. A subscription
-    /// through a reference with an [interceptor](crate::ActorRef::with_interceptor) shares nothing.
+    /// need equal [metadata](Self::metadata) for that. One with a [credential](crate::ActorRef::with_credential) shares only
+    /// with those that have the same credential and metadata. One through a reference with an
+    /// [interceptor](crate::ActorRef::with_interceptor) shares nothing.
+    ///
+    /// The guards of the entity's node check a subscription as they would check its call. The call's timeout applies until the
+    /// first result.
     ///
     /// # Errors
     /// If the actor is not an entity, if the method does not qualify, or as a call of the method fails.
@@ -120,15 +123,7 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
     fn new(call: Unopened<'_, A, M::Args>, cursor: Option<CursorIn<M::Args>>) -> Result<Self, SystemError> {
         check_encodable(info_of!(M, A), "a live value is encoded for its subscribers")?;
         let header = (call.open)()?;
-        let peer = header.parent.as_ref().and_then(CallScope::peer).cloned().map(CallScope::of_peer);
-        let scope = match header.parent.as_ref().and_then(CallScope::metadata) {
-            Some(metadata) => {
-                let mut metadata = metadata.clone();
-                metadata.remove(TRACE_STATE);
-                Some(CallScope::with_metadata(peer, metadata))
-            }
-            None => peer,
-        };
+        let scope = header.parent.as_ref().map(CallScope::to_lasting);
         let args = call.args.take().ok_or(SystemError::Cancelled)?;
         Ok(Self { target: call.target.clone(), args, scope, timeout: header.timeout, cursor })
     }

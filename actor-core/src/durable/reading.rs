@@ -43,23 +43,14 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
         self.timeout
     }
 
-    /// Returns the metadata that travels with each call.
-    pub fn metadata(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.scope.as_ref().and_then(CallScope::metadata).into_iter().flat_map(|metadata| metadata.iter())
-    }
-
-    /// Returns the header with which the subscription passes the interceptors of its reference, if that has any.
+    /// Returns what each call carries: the metadata, and the credential and the interceptors of the reference.
     #[doc(hidden)]
-    pub fn intercepted_header(&self) -> Option<Header> {
-        let options = self.target.intercepting_options()?;
+    pub fn header(&self) -> Header {
         let mut header = Header { parent: self.scope.clone(), ..Header::default() };
-        options.add_to(&mut header);
-        Some(header)
-    }
-
-    /// Makes the calls without metadata.
-    pub fn forget_caller(&mut self) {
-        self.scope = None;
+        if let Some(options) = self.target.options() {
+            options.add_to(&mut header);
+        }
+        header
     }
 
     /// Returns the argument from which the method follows a log.
@@ -75,8 +66,8 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
         record::<M, A>(&self.target, &self.args)
     }
 
-    /// Calls the entity at one place. The call does not follow it to another.
-    pub fn call_at(&self, place: &Place<A::System>) -> BoxFuture<'static, CallResult<M, A>>
+    /// Calls the entity at one place, with the metadata of `caller`. The call does not follow the entity to another place.
+    pub fn call_at(&self, place: &Place<A::System>, caller: Option<CallScope>) -> BoxFuture<'static, CallResult<M, A>>
     where
         A::System: SpawnSystem,
     {
@@ -84,8 +75,7 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
             Place::Here(entity) => entity.downcast().map(Target::resident),
             Place::There(id) => Some(Target::remote(id.clone(), self.system().clone())),
         };
-        // A credential alone is not carried, because equal subscriptions share their calls.
-        let target = target.map(|target| target.with_options(self.target.intercepting_options().cloned()));
+        let target = target.map(|target| target.with_options(self.target.options().cloned()));
         let wrong = || SystemError::WrongType {
             actor: self.actor().to_string().into(),
             expected: std::any::type_name::<A>().into(),
@@ -94,7 +84,7 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
             Some(target) => copied::<M, A>(&self.target, &self.args).map(|args| (target, args)),
             None => Err(wrong().into()),
         };
-        let mut frame = MethodFrame::from(self.scope.clone());
+        let mut frame = MethodFrame::from(caller);
         Box::pin(async move {
             let (target, args) = parts.map_err(CallError::System)?;
             let mut call = target.call::<M>(args);

@@ -82,8 +82,8 @@ impl Intercepted {
     ///   through that gateway has its name even if the function returns another actor by then;
     /// - in the interceptor of a reference, the name of its service.
     ///
-    /// A worker has the names of its pool. An actor that is unregistered loses that name, while clients may still have references
-    /// to it, so stop it, too. A call that a method of this node makes passes no interceptor of the node, even if a client has
+    /// An actor of this node keeps these names for as long as it lives, because clients may still have references to it. A worker
+    /// has the names of its pool. A call that a method of this node makes passes no interceptor of the node, even if a client has
     /// passed the reference.
     ///
     /// # Examples
@@ -165,11 +165,8 @@ impl Intercepted {
     pub fn set_metadata(&mut self, key: &str, value: impl AsRef<str>) {
         let mut added = Metadata::default();
         added.set(key, value.as_ref());
-        match added.inherit(self.caller().and_then(CallScope::metadata)) {
-            Ok(all) => {
-                let header = &mut self.changes().header;
-                header.parent = Some(CallScope::with_metadata(header.parent.take(), all));
-            }
+        match CallScope::with_own_metadata(self.caller(), &added) {
+            Ok(scope) => self.changes().header.parent = Some(scope),
             Err(error) => self.changes().fault = Some(error),
         }
         if key == USER {

@@ -61,6 +61,9 @@ pub(crate) fn not_stopped(error: SystemError) -> Option<Terminated> {
     let lost = match error {
         SystemError::UnknownActor { .. } => return None,
         SystemError::Network(lost) => lost,
+        SystemError::Unauthorized { .. } | SystemError::Overloaded { .. } | SystemError::Service { .. } => {
+            return Some(Terminated::Refused { why: error.to_string().into() });
+        }
         error => NetworkError::without_node(format!("the request to stop has failed: {error}")),
     };
     Some(Terminated::NodeLost(lost))

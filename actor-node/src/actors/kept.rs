@@ -165,15 +165,18 @@ impl KeptActors {
         number
     }
 
-    /// Returns `true` if this is the number of an actor that has a name, or the number of a name.
-    pub(crate) fn is_registered(&self, instance: u64) -> bool {
+    /// Returns `true` if this is the number of a name that `is_known` accepts, or of an actor with such a name.
+    pub(crate) fn is_registered(&self, instance: u64, is_known: impl Fn(&str) -> bool) -> bool {
         let table = lock(&self.table);
-        table.numbered.contains_key(&instance) || table.actors.get(&instance).is_some_and(|kept| !kept.names.is_empty())
+        match table.numbered.get(&instance) {
+            Some(name) => is_known(name),
+            None => table.registered(instance, is_known).is_some(),
+        }
     }
 
-    /// Returns the actor with this instance number, if it has a name.
-    pub(crate) fn registered(&self, instance: u64) -> Option<AnyLocal<Node>> {
-        lock(&self.table).actors.get(&instance).filter(|kept| !kept.names.is_empty()).map(|kept| kept.actor.clone())
+    /// Returns the actor with this instance number, if it has a name that `is_known` accepts.
+    pub(crate) fn registered(&self, instance: u64, is_known: impl Fn(&str) -> bool) -> Option<AnyLocal<Node>> {
+        lock(&self.table).registered(instance, is_known).cloned()
     }
 
     /// Returns `true` if this instance number stands for a name, and not for one actor.
@@ -247,6 +250,11 @@ impl KeptActors {
 }
 
 impl KeptTable {
+    fn registered(&self, instance: u64, is_known: impl Fn(&str) -> bool) -> Option<&AnyLocal<Node>> {
+        let kept = self.actors.get(&instance)?;
+        if kept.names.iter().any(|name| is_known(name)) { Some(&kept.actor) } else { None }
+    }
+
     fn entry(&mut self, instance: u64, actor: &AnyLocal<Node>) -> &mut Kept {
         let new = || Kept { actor: actor.clone(), names: Vec::new(), is_retained: false, permit: None };
         self.actors.entry(instance).or_insert_with(new)

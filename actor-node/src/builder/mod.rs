@@ -146,8 +146,9 @@ impl NodeBuilder {
     /// - Only this node calls a guest's actors, and a guest calls only this node's actors and entities. It can pass other references
     ///   back, except for services. A service that is sent to a guest tells it the service's addresses.
     ///
-    /// A server that this node has dialed is a guest with two differences. This node's calls carry their user and metadata to it.
-    /// And this node dials the addresses that it gives for services, and for nodes that are not known here.
+    /// A server that this node has dialed is a guest with two differences. This node's calls carry their user and metadata to it,
+    /// but no `authorization`, `cookie` or `api-key` that they have inherited. And this node dials the addresses that it gives for
+    /// services, and for nodes that are not known here.
     ///
     /// The hook is also asked about the servers that this node dials. A later call of this method replaces it.
     ///
@@ -440,7 +441,7 @@ impl NodeBuilder {
     ///
     /// The node calls the hook for each call and cast of a peer. If it returns `false`, the call fails with
     /// [`SystemError::Unauthorized`], and its arguments are not decoded. The hook runs on the task that serves the
-    /// peer, so it must not block. If it panics, the call is refused.
+    /// peer, so it must not block. If it panics, the call fails with [`SystemError::Service`], and has not run.
     ///
     /// The hook also decides about the node's own operations:
     ///
@@ -463,6 +464,8 @@ impl NodeBuilder {
     /// | `distributed_actor::Node::snapshot` | list the actors, entities, connections, problems and latest failures of this node |
     /// | `distributed_actor::Node::inspect` | see the calls, links and failures of one actor |
     ///
+    /// The hook does not see the calls of this node's gateways, so those start only with a guard of their own.
+    ///
     /// Guests have only `lookup` and `watch`. List what you allow: a hook that only excludes an actor's methods still lets
     /// trusted peers stop that actor.
     ///
@@ -482,24 +485,24 @@ impl NodeBuilder {
     /// The hook returns the call to admit it, and may [attach values](Admission::with) for the method. If it returns an
     /// error, the call fails with [`SystemError::Unauthorized`] and that text, and its arguments are not decoded. The
     /// hook runs after that of [`authorize`](Self::authorize), on the task that serves the peer, so it must not block.
-    /// If it panics, the call is refused. For a check that has to await, use [`intercept`](Self::intercept).
+    /// If it panics, the call fails with [`SystemError::Service`], and has not run. For a check that has to await, use [`intercept`](Self::intercept).
     ///
     /// A refused caller does not learn whether the actor or the method exists, or which signature it has. So both hooks
     /// also see calls that lead nowhere. A method that this program does not have has empty names.
     ///
     /// It also sees the node's operations in the table of `authorize`, such as `stop` and `export_entity`, and the methods
-    /// that peers post to or subscribe to as live values. Operations and posts have no credential, and a subscription has one only
-    /// from an [interceptor](actor_core::ActorRef::with_interceptor). So in a cluster, admit the members by their
-    /// [`peer`](Admission::peer). Only `lookup` and `watch` pass unseen, so that a client can find the actor that it will call.
+    /// that peers post to or subscribe to as live values. Operations and posts have neither a credential nor a user. So in a
+    /// cluster, admit those by their [`peer`](Admission::peer). Only `lookup` and `watch` pass unseen, so that a client can find the actor that it will call.
     ///
-    /// The hook does not see calls within this node, which include those of its gateway. A stream is checked once, with
-    /// its call. If the connection has a [user](crate::Accept::user), the hook finds that in `call.metadata("user")`.
+    /// The hook does not see calls within this node, which include those of its gateway. So a gateway on this node starts
+    /// only with a guard of its own. A stream is checked once, with its call. If the connection has a [user](crate::Accept::user), or a
+    /// trusted node passes one on, the hook finds that in `call.metadata("user")`.
     ///
     /// ```
     /// # use actor_node::Node;
     /// let builder = Node::builder().admit(|call| match call.credential() {
     ///     Some("a long random token") => Ok(call.user("admin")),
-    ///     _ if call.method().method() == "log_in" => Ok(call),
+    ///     _ if call.metadata("user").is_some() || call.method().method() == "log_in" => Ok(call),
     ///     _ => Err("log in first"),
     /// });
     /// ```
@@ -524,8 +527,9 @@ impl NodeBuilder {
     /// - The calls of a gateway have their bearer token as their credential. That token does not leave this node.
     /// - Calls within this node, timers, posts and the node's operations do not pass. Only [trusted](Self::trust) peers have
     ///   posts and operations.
-    /// - The calls that members of a cluster make for each other have no token. Let them in by their
-    ///   [`peer`](actor_core::Intercepted::peer).
+    /// - The calls that members of a cluster make for each other have no token. Let those in that have a
+    ///   [`user`](actor_core::Intercepted::user), which only a trusted peer can pass on. The calls of timers and tasks have none, so
+    ///   give their references a credential.
     ///
     /// Calls that wait in an interceptor count towards the limits of their connection, and a shutdown waits for them. After
     /// a call's end, its interceptors have at least [`call_timeout`](Self::call_timeout) to finish.

@@ -17,7 +17,7 @@ use crate::{
     actors::held::HeldActor,
     link::shared_session::SentBy,
     node::PeerLink,
-    protocol::{CallKey, CastKey, MethodKey, OutgoingCall, ReplyBody},
+    protocol::{CallKey, CastKey, MethodKey, OutgoingCall, ReplyBody, Session},
 };
 
 /// Waits for the reply to a call. If dropped early, cancels the call.
@@ -39,17 +39,18 @@ impl PendingReply {
         waker: &Waker,
     ) -> Result<Self, SystemError> {
         let chain = prepare(&link, request)?;
-        let call = outgoing(&link, request, &chain);
+        let untrusted_chain = link.chain_for_untrusted_server(&request.header);
+        let mut call = outgoing(&link, request, &chain);
         let body = &mut request.arguments.body;
         let remaining = if request.is_new { call.timeout } else { call.deadline.saturating_duration_since(now()) };
         let cell = Arc::new(ReplyCell::new(waker.clone()));
         let recipient = cell.clone();
         let key = link.session.update(SentBy::LastCaller, |session| {
             link.admit(body.len())?;
-            match behind {
-                None => session.call_for(Some(recipient), remaining, &call, body),
-                Some(behind) => session.call_behind(now(), behind, recipient, &call, std::mem::take(body)),
-            }
+            with_chain_for_peer(&link, session, &mut call, untrusted_chain.as_deref(), |session, call| match behind {
+                None => session.call_for(Some(recipient), remaining, call, body),
+                Some(behind) => session.call_behind(now(), behind, recipient, call, std::mem::take(body)),
+            })
         })?;
         Ok(Self { link, structure: call.method.structure, key: Some(key), cell })
     }
@@ -110,11 +111,13 @@ pub(crate) struct PendingCast {
 impl PendingCast {
     pub(crate) fn begin(link: Arc<PeerLink>, request: &mut Request) -> Result<Self, SystemError> {
         let chain = prepare(&link, request)?;
-        let call = outgoing(&link, request, &chain);
+        let untrusted_chain = link.chain_for_untrusted_server(&request.header);
+        let mut call = outgoing(&link, request, &chain);
         let body = std::mem::take(&mut request.arguments.body);
         let key = link.with(|session| {
             link.admit(body.len())?;
-            session.cast(now(), &call, body)
+            let cast = |session: &mut Session, call: &OutgoingCall<'_>| session.cast(now(), call, body);
+            with_chain_for_peer(&link, session, &mut call, untrusted_chain.as_deref(), cast)
         })?;
         // Otherwise the release of the last reference could overtake a cast that waits for its actor.
         let held = if key.is_waiting() { link.inner.held.get(&link.held_id(&request.target)) } else { None };
@@ -152,9 +155,36 @@ impl Drop for PendingCast {
 #[inline(always)]
 fn prepare(link: &PeerLink, request: &mut Request) -> Result<Vec<u8>, SystemError> {
     let Request { target, method, header, arguments, .. } = request;
-    link.pass(arguments.references.take(), &mut arguments.body).map_err(|what| SystemError::Overloaded { what })?;
+    link.pass(arguments.references.take(), &mut arguments.body, None)
+        .map_err(|what| SystemError::Overloaded { what })?;
     link.compress(target.instance(), method.name(), &mut arguments.body);
     Ok(if link.guest.is_none() { header.encode_chain() } else { link.chain_for_guest(header) })
+}
+
+/// Has `send` give a request to the session, with `untrusted_chain` if there is one and the peer is not trusted.
+///
+/// Only a connection shows whether it is. So a request that has to wait for one keeps both chains.
+#[inline(always)]
+fn with_chain_for_peer<'a, K>(
+    link: &PeerLink,
+    session: &mut Session,
+    call: &mut OutgoingCall<'a>,
+    untrusted_chain: Option<&'a [u8]>,
+    send: impl FnOnce(&mut Session, &OutgoingCall<'a>) -> Result<K, SystemError>,
+) -> Result<K, SystemError> {
+    let mut undecided = None;
+    if let Some(chain) = untrusted_chain {
+        if !session.is_attached() {
+            undecided = Some(chain);
+        } else if !link.is_trusted() {
+            call.chain = chain;
+        }
+    }
+    let key = send(session, call)?;
+    if let Some(chain) = undecided {
+        session.set_untrusted_chain(chain);
+    }
+    Ok(key)
 }
 
 /// Returns all that the session sends of a request, except its arguments.

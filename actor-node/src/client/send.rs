@@ -310,7 +310,7 @@ impl AwaitedResult<Node> for TypedReply<'_> {
                 let context = link.context_of(&body, structure);
                 let is_value = matches!(body, ReplyBody::Value(_));
                 let (ReplyBody::Value(body) | ReplyBody::Thrown(body)) = body;
-                (decode(body, |body| link.decode(body, |body| result.decode(is_value, body, &context))), elapsed)
+                (decode(body, |body| link.decode(body, None, |body| result.decode(is_value, body, &context))), elapsed)
             }
             Reply::OfThisNode { result: encoded, elapsed } => (decode_own(self.inner, *encoded, result), elapsed),
             Reply::None => return Poll::Ready(Err(SystemError::Cancelled)),

@@ -25,7 +25,7 @@ use super::{
     failure::{not_connected, unauthorized},
     handshake::{receive, send},
     identity::{PeerIdentity, check},
-    login::{PendingUser, log_in},
+    login::log_in,
     own_user::{NO_USER, hash_of_user},
     refused::RefusedReason,
     terms::{Standing, Terms},
@@ -416,7 +416,7 @@ async fn shake_hands(
         link.keep_slot(slot);
     }
     // A logout finds only attached links. So check again for one that has happened since `log_in`.
-    if let Some(Err(reject)) = user.as_ref().map(PendingUser::check) {
+    if let Some(Err(reject)) = user.as_ref().map(|user| user.check(inner)) {
         link.dismiss();
         inbound.refused(RefusedReason::Rejected(reject));
         return None;

@@ -11,7 +11,7 @@ use super::{
     entrance::Entrance,
     known_addresses::KnownAddresses,
     listening::Listening,
-    login::Logouts,
+    logouts::Logouts,
     own_user::OwnUser,
     refused::{OnRefused, RefusedConnection, RefusedReason},
     resolver::Resolver,
@@ -32,8 +32,7 @@ pub(crate) struct Connector {
     pub(crate) known_at: KnownAddresses,
     /// The closures that services dial with, by the addresses that stand for them.
     pub(crate) closures: WeakTable<Address, Closure>,
-    /// The logins in flight, by arbitrary numbers.
-    pub(super) logins: WeakTable<u64, Logouts>,
+    pub(crate) logouts: Logouts,
     pub(super) own_user: OwnUser,
     pub(super) tokens: Tokens,
     pub(super) resolver: Resolver,

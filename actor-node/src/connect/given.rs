@@ -15,7 +15,7 @@ use super::{
     accept::welcome_unlisted,
     dial::greet_over,
     login::{LoginHook, PendingUser},
-    terms::{Standing, Terms},
+    terms::{ExposedNames, Standing, Terms},
 };
 use crate::{
     node::{Inner, Node, PeerLink},
@@ -144,15 +144,17 @@ impl ConnectOver {
 }
 
 impl Accept {
-    /// Makes the peer a guest, whatever the hook [`trust`](crate::NodeBuilder::trust) says.
+    /// Makes the peer a guest, whatever the hook [`trust`](crate::NodeBuilder::trust) says. A guest reaches each registered actor.
     pub fn as_guest(mut self) -> Self {
         self.0.terms.standing = Standing::Guest;
         self
     }
 
-    /// Treats the peer as a guest that needs neither the shared secret nor the name of the cluster. For `Pages`.
+    /// Treats the peer as a guest that needs neither the shared secret nor the name of the cluster, and reaches only these
+    /// names. For `Pages`.
     #[doc(hidden)]
-    pub fn as_page(mut self) -> Self {
+    pub fn as_page(mut self, exposed_names: ExposedNames) -> Self {
+        self.0.terms.exposed_names = Some(exposed_names);
         self.0.terms.standing = Standing::Page;
         self
     }

@@ -139,9 +139,10 @@ pub(super) async fn shake_hands(
                 if peer.is_guest() && inner.relies_on(peer.node()) {
                     let why = format!(
                         "node {} does not trust node {}, and knows that id as a member's or a trusted peer's \
-                         (see `NodeBuilder::trust`)",
+                         (see `NodeBuilder::trust`); {}",
                         inner.id,
-                        peer.node()
+                        peer.node(),
+                        peer.describe_proof()
                     );
                     say_goodbye(inner, agreed, carries, &mut *sender, &Reject::Unauthorized(why.clone())).await;
                     return Err(Failure::Refused(why));

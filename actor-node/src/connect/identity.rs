@@ -88,6 +88,24 @@ impl PeerIdentity {
         if proves_id(&self.proof) { Some(&self.name) } else { None }
     }
 
+    /// Returns all names in the peer's certificate.
+    pub(super) fn certified_names(&self) -> &[String] {
+        match &self.proof {
+            #[cfg(feature = "proofs")]
+            Proof::Certificate(certificate) => certificate.names(),
+            _ => &[],
+        }
+    }
+
+    /// Describes by which names the hook `trust` could have accepted the peer.
+    pub(crate) fn describe_proof(&self) -> String {
+        match (self.certified_names(), &self.proof) {
+            ([], Proof::None | Proof::Relayed { .. }) => "the peer's transport proves no names".into(),
+            ([], _) => "the peer has shown no certificate, and so has proved no names".into(),
+            (names, _) => format!("the peer has proved the names `{}`", names.join("`, `")),
+        }
+    }
+
     /// Returns what the transport has proven about the peer.
     #[must_use]
     pub fn proof(&self) -> &Proof {

@@ -1,16 +1,14 @@
 //! The user of an accepted connection, from the handshake on.
-//!
-//! A logout ends the connections that it finds. A handshake has none yet, so it records the logouts that happen meanwhile.
 
-use std::{
-    collections::HashSet,
-    sync::{Arc, Mutex},
-};
+use std::sync::Arc;
 
 use actor_core::BoxFuture;
-use actor_wire::lock;
 
-use super::{identity::PeerValues, terms::Terms};
+use super::{
+    identity::PeerValues,
+    logouts::{Login, Moment},
+    terms::Terms,
+};
 use crate::{node::Inner, protocol::Reject};
 
 /// The longest name of a user, in bytes. It leaves most of a call's metadata to the program.
@@ -33,51 +31,26 @@ pub enum LoginAnswer {
 #[derive(Clone)]
 pub(crate) struct PendingUser {
     pub(crate) name: Arc<str>,
-    logouts: Arc<Logouts>,
-}
-
-/// The users that were dismissed since a login has begun.
-pub(crate) struct Logouts {
-    /// The only user of interest, if it is known already.
-    only: Option<Arc<str>>,
-    users: Mutex<HashSet<Arc<str>>>,
+    /// When the login has begun.
+    since: Moment,
 }
 
 impl PendingUser {
     pub(super) fn new(inner: &Inner, name: Arc<str>) -> Self {
-        Self { logouts: Logouts::record(inner, Some(name.clone())), name }
+        Self { name, since: inner.connector.logouts.moment() }
     }
 
     /// Checks that the name is valid, and that the user has not logged out meanwhile.
-    pub(super) fn check(&self) -> Result<(), Reject> {
+    pub(super) fn check(&self, inner: &Inner) -> Result<(), Reject> {
         check_name(&self.name).map_err(Reject::Unauthorized)?;
-        if self.has_logged_out() {
+        if self.has_logged_out(inner) {
             return Err(Reject::Unauthorized("the user has logged out".into()));
         }
         Ok(())
     }
 
-    fn has_logged_out(&self) -> bool {
-        lock(&self.logouts.users).contains(&self.name)
-    }
-}
-
-impl Logouts {
-    /// Begins to record the logouts of one user, or of all. That goes on until the result is dropped.
-    fn record(inner: &Inner, only: Option<Arc<str>>) -> Arc<Self> {
-        let logouts = Arc::new(Self { only, users: Mutex::default() });
-        inner.connector.logins.insert(inner.mint_call(), &logouts);
-        logouts
-    }
-
-    /// Notifies the handshakes in flight that a user has logged out.
-    pub(crate) fn announce(inner: &Inner, user: &str) {
-        let user = Arc::<str>::from(user);
-        for logouts in inner.connector.logins.values() {
-            if logouts.only.as_ref().is_none_or(|only| *only == user) {
-                lock(&logouts.users).insert(user.clone());
-            }
-        }
+    fn has_logged_out(&self, inner: &Inner) -> bool {
+        inner.connector.logouts.has_ended(Login { user: &self.name, since: self.since })
     }
 }
 
@@ -97,7 +70,7 @@ pub(super) async fn log_in(inner: &Inner, terms: &mut Terms) -> Result<(), Rejec
         terms.user = Some(user);
         terms.values.extend(values);
     }
-    terms.user.as_ref().map_or(Ok(()), PendingUser::check)
+    terms.user.as_ref().map_or(Ok(()), |user| user.check(inner))
 }
 
 /// Asks the hook for the user, and again if that user has logged out meanwhile. The time limit of the handshake ends
@@ -105,7 +78,7 @@ pub(super) async fn log_in(inner: &Inner, terms: &mut Terms) -> Result<(), Rejec
 async fn ask(inner: &Inner, hook: &LoginHook) -> Result<(PendingUser, PeerValues), Reject> {
     let refusal = |why: &str| Reject::Unauthorized(why.into());
     loop {
-        let logouts = Logouts::record(inner, None);
+        let since = inner.connector.logouts.moment();
         let hook = hook.clone();
         let answer = inner.run_hook(async move { hook().await }).await;
         let answer = answer.ok_or_else(|| refusal("the login hook has panicked"))?;
@@ -114,9 +87,9 @@ async fn ask(inner: &Inner, hook: &LoginHook) -> Result<(PendingUser, PeerValues
             LoginAnswer::Refused => return Err(refusal("the login hook has found no user")),
             LoginAnswer::Unavailable => return Err(Reject::LoginUnavailable),
         };
-        let user = PendingUser { name: name.into(), logouts };
+        let user = PendingUser { name: name.into(), since };
         // After a logout, the hook's answer may rest on a login that is no longer valid.
-        if !user.has_logged_out() {
+        if !user.has_logged_out(inner) {
             return Ok((user, values));
         }
     }

@@ -7,7 +7,7 @@
 //! | accepting a connection | `listening.rs`, `accept.rs` |
 //! | replacing a session that one of the two nodes has lost | `tokens.rs` |
 //! | which peers are trusted | `trust.rs` |
-//! | users at the server, and the one user of a client | `login.rs`, `own_user.rs` |
+//! | users at the server, and the one user of a client | `login.rs`, `logouts.rs`, `own_user.rs` |
 //! | a server behind TLS termination | `tls_proxy.rs` |
 
 pub(crate) mod accept;
@@ -28,6 +28,7 @@ pub(crate) mod known_addresses;
 pub(crate) mod known_nodes;
 pub(crate) mod listening;
 pub(crate) mod login;
+pub(crate) mod logouts;
 pub(crate) mod network;
 pub(crate) mod own_user;
 pub(crate) mod peers;

@@ -195,7 +195,7 @@ impl Peers {
             Some(peer) if is_other(peer) => KnownAs::Node,
             _ => KnownAs::Nothing,
         };
-        let guest = inner.admit_guest(hello, user, identity.proven_name().is_some(), known, standing)?;
+        let guest = inner.admit_guest(hello, user, identity, known, standing)?;
         let key = guest.key().listed_id();
         let link = PeerLink::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, key));
         let superseded = table.heard_of(key).link.replace(link.clone());

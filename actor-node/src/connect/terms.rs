@@ -1,6 +1,6 @@
 //! What the program has chosen for one connection.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use actor_core::SystemError;
 use actor_transport::Address;
@@ -32,11 +32,16 @@ pub(crate) enum Standing {
     Page,
 }
 
+/// The names of the actors and of the types of entities that a visitor may reach.
+pub(crate) type ExposedNames = Arc<BTreeSet<String>>;
+
 /// The terms of a connection. The default ones are those of a transport's connections.
 #[derive(Default)]
 pub(crate) struct Terms {
     pub(crate) made_by: MadeBy,
     pub(crate) standing: Standing,
+    /// Set for a page. Other peers reach all names.
+    pub(crate) exposed_names: Option<ExposedNames>,
     /// The addresses that the peer of an accepted connection is told if it is a guest.
     pub(crate) shown_to_guest: Arc<[Address]>,
     /// Set at the end of the handshake.

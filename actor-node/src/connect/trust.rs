@@ -1,7 +1,7 @@
 //! Decides which peers the node trusts. All others are guests.
 
 use actor_core::catch_panic;
-use actor_transport::{__private::covers, Proof};
+use actor_transport::{__private::covers_host, Proof};
 
 use super::identity::PeerIdentity;
 use crate::protocol::{PeerHello, feature};
@@ -39,7 +39,7 @@ impl TrustRule {
 
 /// Returns a hook for [`trust`](crate::NodeBuilder::trust) that accepts the peers whose certificates prove one of these names.
 ///
-/// In `*.orders.internal`, the star stands for one label.
+/// Each name in a certificate counts. In `*.orders.internal`, the star stands for one label. Letter case matters only in SPIFFE IDs.
 ///
 /// ```
 /// # use actor_node::{Node, named};
@@ -47,7 +47,14 @@ impl TrustRule {
 /// ```
 pub fn named(names: impl IntoIterator<Item = impl Into<String>>) -> TrustHook {
     let names: Vec<String> = names.into_iter().map(Into::into).collect();
-    Box::new(move |peer| peer.proven_name().is_some_and(|proven| names.iter().any(|name| covers(name, proven))))
+    let is_listed = move |proven: &str| {
+        let is_spiffe_id = proven.starts_with("spiffe://");
+        names.iter().any(|name| if is_spiffe_id { name == proven } else { covers_host(name, proven) })
+    };
+    // With a wildcard in its certificate, the peer's own name is not among the certified ones.
+    Box::new(move |peer| {
+        peer.proven_name().is_some_and(&is_listed) || peer.certified_names().iter().any(|name| is_listed(name))
+    })
 }
 
 /// Returns `true` if this node may be a guest of the sender of a hello.

@@ -1,4 +1,4 @@
-//! The user of a peer's call, and what a guest sees of the users of this node's calls.
+//! The user of a peer's call.
 //!
 //! Interceptors have the last word on a call's user, after the hook `admit` and the login of the connection. Without those, a trusted
 //! peer may speak for any user, as a gateway does, and a guest speaks for none.
@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use actor_core::{Header, OnceId, OneLine, SystemError};
 use actor_wire::{
     RareFields,
-    forms::{self, Chain, USER},
+    forms::{Chain, USER},
 };
 
 use crate::node::PeerLink;
@@ -67,10 +67,11 @@ impl PeerLink {
             "a guest's call names a user, and runs without that; to believe this peer, set `NodeBuilder::trust` here";
         let peer = self.peer();
         let remote = OneLine(self.identity.get().map_or("", |identity| identity.remote()));
+        let proof = OneLine(self.proven_names());
         if self.guest.is_none() {
-            tracing::info!(%peer, %remote, "{TEXT}");
+            tracing::info!(%peer, %remote, %proof, "{TEXT}");
         } else if let Some(line) = self.inner.guests.claim_lines.admit(peer.to_string()) {
-            tracing::warn!(%peer, %remote, skipped = line.skipped, "{TEXT}");
+            tracing::warn!(%peer, %remote, %proof, skipped = line.skipped, "{TEXT}");
         }
     }
 
@@ -116,17 +117,5 @@ impl PeerLink {
             call.parent = Some(caller.and_metadata(OnceId::OWNER, OnceId::GUESTS)?);
         }
         Ok(())
-    }
-
-    /// Encodes the chain of a call to a guest, without the metadata of other users.
-    pub(crate) fn chain_for_guest(&self, header: &Header) -> Vec<u8> {
-        let Some(parent) = &header.parent else { return header.encode_chain() };
-        if !self.inner.guests.has_users() {
-            return header.encode_chain();
-        }
-        let shown = parent.as_shown_to(self.user());
-        let mut chain = shown.to_chain();
-        chain.metadata.retain(|(key, _)| *key != OnceId::OWNER);
-        forms::encode_chain(Some(&chain), header.rare.as_deref().unwrap_or(&RareFields::default()), header.is_follow_up)
     }
 }

@@ -7,6 +7,7 @@
 //! An untrusted server has the rights of a guest (`rights.rs`), but no `Guest`: this node has dialed it, and finds it by its id.
 
 pub(crate) mod claims;
+pub(crate) mod metadata;
 pub(crate) mod references;
 pub(crate) mod rights;
 pub(crate) mod servers;
@@ -24,7 +25,7 @@ use actor_core::{LogLimit, NodeId};
 use actor_transport::Address;
 use actor_wire::{lock, runtime::sleep, split_mix};
 
-use super::connect::{login::Logouts, terms::Standing};
+use super::connect::{identity::PeerIdentity, terms::Standing};
 use crate::{
     connect::{known_nodes::KnownAs, trust::takes_guests},
     link::peer_key::PeerKey,
@@ -54,7 +55,7 @@ pub(crate) struct Guests {
     rivals: WeakTable<NodeId, Guest>,
     /// Set once the program has made a service at a guest's connection. Until then, no call has to look for one.
     has_services: AtomicBool,
-    /// Set once a login, a hook or a peer has named a user. Programs without users may rely on guests getting all metadata.
+    /// Set once a login, a hook or a peer has named a user.
     has_users: AtomicBool,
     /// Limits the lines about guests that claim a user.
     claim_lines: LogLimit,
@@ -175,13 +176,17 @@ impl PeerLink {
 }
 
 impl Node {
-    /// Ends all connections of a [user](crate::Accept::user) at this node, as at a logout. Returns their number.
+    /// Ends the connections, streams and subscriptions of a user at this node and its gateways, as at a logout. Returns how many
+    /// connections it has ended, plus the number of other streams. A followed log can take two of those.
     ///
-    /// Each of the user's guests is [dismissed](Self::dismiss), even one that is disconnected at the moment. A login in flight is
-    /// refused, or its hook is asked again. Calls that are already running or queued may still finish.
+    /// - A connection that is [logged in](crate::Accept::user) as the user ends. Each of the user's guests is
+    ///   [dismissed](Self::dismiss), even one that is disconnected at the moment. A login in flight is refused, or its hook is asked again.
+    /// - Any other connection stays, because it may carry other users. On it, the streams in the arguments and results of the user's calls
+    ///   fail with `Unauthorized`, and so do the user's subscriptions. That includes the streams of calls in flight.
     ///
-    /// Clients dial again, so end the user's session first. Call this on each node that accepts the user, and `end_streams` on
-    /// each gateway.
+    /// Calls that are already running or queued may still finish.
+    ///
+    /// Clients dial and subscribe again, so end the user's session first. Call this on each node that accepts the user.
     ///
     /// ```
     /// # use std::collections::HashMap;
@@ -194,7 +199,7 @@ impl Node {
     pub fn dismiss_user(&self, user: &str) -> usize {
         let inner = &self.inner;
         // First, so that a handshake either learns of the logout, or is found below.
-        Logouts::announce(inner, user);
+        let streams = inner.log_out(user);
         // Both are listed before any ends, because a client may log in again at once.
         let mut links = inner.peers.links();
         links.retain(|link| link.user() == Some(user));
@@ -206,7 +211,7 @@ impl Node {
         for link in &links {
             link.hang_up();
         }
-        links.len()
+        links.len() + streams
     }
 
     /// Ends the connection of a [guest](crate::NodeBuilder::trust) that has dialed this node. Returns `false` if no guest has this id.
@@ -296,7 +301,7 @@ impl Inner {
         &self,
         hello: &PeerHello,
         user: Option<&Arc<str>>,
-        is_proven: bool,
+        peer: &PeerIdentity,
         known: KnownAs,
         standing: Standing,
     ) -> Result<Arc<Guest>, Reject> {
@@ -304,7 +309,7 @@ impl Inner {
         let mut former = self.guest(hello.node);
         let is_id_taken = match known {
             // A member would take its connection as a guest for its link to this node.
-            KnownAs::Member => return Err(self.refusal_of_member(standing)),
+            KnownAs::Member => return Err(self.refusal_of_member(peer, standing)),
             KnownAs::Node | KnownAs::Server => true,
             // A client that does not listen leaves the table of peers with its connection, so its loans are checked, too.
             KnownAs::Nothing => former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node)),
@@ -323,6 +328,7 @@ impl Inner {
             client.leave(self);
         }
         let is_server = takes_guests(hello) || is_id_taken;
+        let is_proven = peer.proven_name().is_some();
         let new_guest = |kind| self.new_guest(node, user.cloned(), kind, is_proven);
         let token = self.token_of_guest(node);
         let is_other_token = token.is_some() && token != hello.lost_token;
@@ -341,9 +347,13 @@ impl Inner {
         Ok(guest)
     }
 
-    fn refusal_of_member(&self, standing: Standing) -> Reject {
+    fn refusal_of_member(&self, peer: &PeerIdentity, standing: Standing) -> Reject {
         let cure = match standing {
-            Standing::ByRule => format!("node {} has to trust all members (see `NodeBuilder::trust`)", self.id),
+            Standing::ByRule => format!(
+                "node {} has to trust all members (see `NodeBuilder::trust`); {}",
+                self.id,
+                peer.describe_proof()
+            ),
             Standing::Guest | Standing::Page => "a member has to dial the second listener, which is for peers".into(),
         };
         Reject::Unauthorized(format!(

@@ -26,6 +26,8 @@ use crate::{
     node::{HandleRole, Inner, Node, PeerLink, extension::Route},
 };
 
+const SENDER_HAS_LEFT: &str = "the connection on which the reference has come is gone";
+
 impl Node {
     /// Returns a handle for the actors of a guest, or a plain one.
     pub(crate) fn towards(inner: &Arc<Inner>, guest: Option<Arc<Guest>>) -> Self {
@@ -94,21 +96,22 @@ impl Node {
     /// Fails with the reason if the sender may not pass the reference. That does not show whether its actor exists.
     pub(crate) fn handle_for(&self, id: &mut ActorId) -> Result<Self, String> {
         let inner = &self.inner;
-        let refusal = || {
-            let cure = inner.cure_of_trust();
-            format!("a guest may pass only its own references, and those that it was given; to pass any, {cure}")
-        };
         let owner = match self.role.as_deref() {
-            Some(HandleRole::ReadsGuest(sender)) => {
-                let owner = passed_by_guest(inner, sender, id).ok_or_else(refusal)?;
+            Some(HandleRole::ReadsGuest(sender, link)) => {
+                let link = link.upgrade().ok_or(SENDER_HAS_LEFT)?;
+                let owner = passed_by_guest(&link, sender, id).ok_or_else(|| link.refusal_of(id))?;
                 // The sender has counted the reference under the id that it was shown, so that one has to be handed back.
                 if owner.as_ref().is_some_and(|owner| owner.node != id.node()) {
                     drop(inner.hold(id));
                 }
                 owner
             }
-            Some(HandleRole::ReadsNode(link)) if !link.upgrade().is_some_and(|link| link.may_pass(id)) => {
-                return Err(refusal());
+            Some(HandleRole::ReadsNode(link)) => {
+                let link = link.upgrade().ok_or(SENDER_HAS_LEFT)?;
+                if !link.may_pass(id) {
+                    return Err(link.refusal_of(id));
+                }
+                inner.guests.by_alias.get(&id.node())
             }
             _ => inner.guests.by_alias.get(&id.node()),
         };
@@ -192,9 +195,31 @@ impl PeerLink {
         }
     }
 
+    /// Returns why the peer may not pass this id.
+    #[cold]
+    fn refusal_of(&self, id: &ActorId) -> String {
+        const RULE: &str = "a guest may pass only its own references, and those that it was given";
+        let inner = &self.inner;
+        let node = id.node();
+        let is_known = node == inner.id || inner.peers.attached(node).is_some() || inner.extensions.route(id).is_some();
+        // Trust would open the server, and could not bring the actor back.
+        if !is_known {
+            return format!(
+                "{RULE}; this one is to an actor of node {node}, and the server is node {}: if the server has restarted \
+                 since it gave the reference, that actor is gone, so get a new one",
+                inner.id
+            );
+        }
+        let cure = self.cure_of_trust();
+        format!(
+            "{RULE}; it loses those if the server restarts, at a logout and in a long outage, and has to get them again; \
+             only if the peer may use every actor, {cure}"
+        )
+    }
+
     /// Returns `true` if an untrusted peer may pass an id of this route only after this node has sent it.
     fn needs_loan(&self, route: &dyn Route, id: &ActorId) -> bool {
-        !route.is_open_to_guests(id) && (self.guest.is_some() || route.is_own(&self.inner, id))
+        !route.is_open_to(self, id) && (self.guest.is_some() || route.is_own(&self.inner, id))
     }
 
     /// Returns `true` if a peer that has not come as a guest may pass this id. An untrusted server may name the actors of third
@@ -205,7 +230,7 @@ impl PeerLink {
             return true;
         }
         if id.node() == inner.id {
-            return inner.has_given(self.key(), id.instance());
+            return self.was_given(id.instance());
         }
         let needs_loan = match inner.extensions.route(id) {
             Some(route) => self.needs_loan(route, id),
@@ -220,12 +245,13 @@ impl PeerLink {
 }
 
 /// Returns `None` unless the guest may pass this id. Otherwise returns the guest that the actor belongs to, if any does.
-fn passed_by_guest(inner: &Inner, guest: &Arc<Guest>, id: &ActorId) -> Option<Option<Arc<Guest>>> {
+fn passed_by_guest(link: &PeerLink, guest: &Arc<Guest>, id: &ActorId) -> Option<Option<Arc<Guest>>> {
+    let inner = &link.inner;
     if id.node() == inner.id {
-        if !guest.has_left() && inner.has_given(guest.key, id.instance()) { Some(None) } else { None }
+        if !guest.has_left() && link.was_given(id.instance()) { Some(None) } else { None }
     } else if let Some(route) = inner.extensions.route(id) {
         let is_lent = || !guest.has_left() && inner.lent.get(guest.key, id).is_some();
-        if route.is_open_to_guests(id) || is_lent() { Some(None) } else { None }
+        if route.is_open_to(link, id) || is_lent() { Some(None) } else { None }
     } else if id.node() == guest.node {
         Some(Some(guest.clone()))
     } else {

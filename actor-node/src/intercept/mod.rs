@@ -22,7 +22,10 @@ use actor_core::{
     ActorId, MethodInfo, MethodTypes,
 };
 
-use self::{names::NameSources, queues::GateQueues};
+use self::{
+    names::{GivenNames, NameSources},
+    queues::GateQueues,
+};
 use crate::node::{Inner, Node};
 
 /// The interceptors of a node, and the calls that are in them or in those of its references.
@@ -37,6 +40,7 @@ pub(crate) struct Intercepting {
     /// The number of calls and messages whose interceptors a shutdown has to wait for.
     unfinished: AtomicUsize,
     pub(crate) name_sources: NameSources,
+    given_names: GivenNames,
 }
 
 impl Intercepting {

@@ -1,6 +1,9 @@
 //! The names by which interceptors know an actor.
 
-use std::sync::{Arc, Mutex, Weak};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::{Arc, Mutex, Weak},
+};
 
 use actor_core::{
     __intercept::{Directory, TargetName},
@@ -19,6 +22,16 @@ pub trait NameSource: Send + Sync {
 /// The sources of a node. They refer to the node, so it must not keep them.
 #[derive(Default)]
 pub(crate) struct NameSources(Mutex<Vec<Weak<dyn NameSource>>>);
+
+/// All names that the living actors of a node have had, by instance number. A client keeps its reference when a name is removed,
+/// so a guard by that name has to hold, too.
+#[derive(Default)]
+pub(crate) struct GivenNames(Mutex<HashMap<u64, BTreeSet<Box<str>>>>);
+
+/// Has the interceptors of a node know one of its actors by this name, for as long as the actor lives.
+pub fn keep_name(node: &Node, actor: &ActorId, name: &str) {
+    node.inner.keep_name(actor, name);
+}
 
 /// The names for a call through a gateway, which include the one that its client has used.
 pub(crate) struct ReachedAs {
@@ -42,6 +55,32 @@ impl Node {
     }
 }
 
+impl Inner {
+    pub(crate) fn keep_name(&self, actor: &ActorId, name: &str) {
+        if !self.intercepting.is_used() || actor.node() != self.id || self.has_had_name(actor, name) {
+            return;
+        }
+        lock(&self.intercepting.given_names.0).entry(actor.instance()).or_default().insert(name.into());
+        // An actor that ends leaves the table first, and then has its names forgotten.
+        if !self.actors.contains(actor.instance()) {
+            self.forget_names(actor);
+        }
+    }
+
+    /// Forgets the names of an actor of this node that has ended.
+    #[inline]
+    pub(crate) fn forget_names(&self, actor: &ActorId) {
+        if self.intercepting.is_used() {
+            lock(&self.intercepting.given_names.0).remove(&actor.instance());
+        }
+    }
+
+    fn has_had_name(&self, actor: &ActorId, name: &str) -> bool {
+        actor.node() == self.id
+            && lock(&self.intercepting.given_names.0).get(&actor.instance()).is_some_and(|names| names.contains(name))
+    }
+}
+
 impl Directory for Inner {
     fn name_of(&self, actor: &ActorId) -> TargetName {
         match self.extensions.route(actor) {
@@ -52,6 +91,9 @@ impl Directory for Inner {
     }
 
     fn has_further_name(&self, actor: &ActorId, key: Option<&str>, name: &str) -> bool {
+        if self.has_had_name(actor, name) {
+            return true;
+        }
         // A worker has the names of its pool.
         let worker = if actor.node() == self.id { self.actors.get(actor.instance()) } else { None };
         if let Some(pool) = worker.and_then(|worker| worker.pool_id())
@@ -61,7 +103,11 @@ impl Directory for Inner {
         }
         // A source may run the program's code, so it is asked without the lock.
         let sources = lock(&self.intercepting.name_sources.0).clone();
-        sources.iter().filter_map(Weak::upgrade).any(|source| source.has_name(actor, key, name))
+        let has_name = sources.iter().filter_map(Weak::upgrade).any(|source| source.has_name(actor, key, name));
+        if has_name {
+            self.keep_name(actor, name);
+        }
+        has_name
     }
 }
 

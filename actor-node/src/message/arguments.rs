@@ -18,7 +18,9 @@ use super::{
     encoded::{EncodedItems, WrittenArguments},
     passing::{Audience, Passed, noting, noting_for},
 };
-use crate::{link::memory::MemoryShare, message::stream_list::is_stream_list, node::PeerLink};
+use crate::{
+    connect::logouts::CallLogin, link::memory::MemoryShare, message::stream_list::is_stream_list, node::PeerLink,
+};
 
 /// Encodes the arguments of one call.
 #[derive(Default)]
@@ -98,7 +100,7 @@ enum ArgumentSource {
     /// This node. The arguments do not count towards the node's memory, because no peer controls their size.
     /// Boxed, so that the decoder of a peer's call is cheap to move.
     Here(Box<(DecodeContext, Vec<Option<EncodedItems>>)>),
-    Peer(Arc<PeerLink>),
+    Peer(Arc<PeerLink>, CallLogin),
     /// A gateway on a peer.
     Json(Box<(Arc<PeerLink>, DecodeContext)>),
 }
@@ -109,7 +111,7 @@ impl ArgumentSource {
     fn link(&self) -> Option<&PeerLink> {
         match self {
             Self::Here(_) => None,
-            Self::Peer(link) => Some(link),
+            Self::Peer(link, _) => Some(link),
             Self::Json(json) => Some(&json.0),
         }
     }
@@ -131,8 +133,13 @@ impl NodeDecoder {
 
     /// Decodes the arguments of a peer's call. They count towards the peer's share of the node's memory.
     #[inline]
-    pub(crate) fn of_peer(body: Bytes, link: Arc<PeerLink>, written: Option<WrittenArguments>) -> Self {
-        Self { body, source: ArgumentSource::Peer(link), written, read: 0, held: 0 }
+    pub(crate) fn of_peer(
+        body: Bytes,
+        link: Arc<PeerLink>,
+        login: CallLogin,
+        written: Option<WrittenArguments>,
+    ) -> Self {
+        Self { body, source: ArgumentSource::Peer(link, login), written, read: 0, held: 0 }
     }
 
     /// Decodes the pieces of JSON that a peer has passed on.
@@ -173,7 +180,9 @@ impl NodeDecoder {
                 let (context, streams) = &mut **here;
                 decode_here(streams, context, || decode(&mut self.body, context))
             }
-            ArgumentSource::Peer(link) => link.decode(&mut self.body, |body| decode(body, &link.context_of_arguments)),
+            ArgumentSource::Peer(link, login) => {
+                link.decode(&mut self.body, login.get(), |body| decode(body, &link.context_of_arguments))
+            }
             ArgumentSource::Json(json) => decode(&mut self.body, &json.1),
         }
     }
@@ -230,7 +239,7 @@ impl InvocationDecoder for NodeDecoder {
             return SystemError::Overloaded { what: error.to_string().into() };
         }
         // In an opaque type, only a value shows that the caller lacks a field.
-        if let (ArgumentSource::Peer(link), Some(field)) = (&self.source, error.missing_field()) {
+        if let (ArgumentSource::Peer(link, _), Some(field)) = (&self.source, error.missing_field()) {
             let why = format_args!("the peer does not send the field `{field}`, and it has no default");
             link.inner.failure_log.note_other_version(link, method, &why);
         }

@@ -18,6 +18,7 @@ use actor_wire::{Instant, compression, now};
 use super::encoded::EncodedItems;
 use crate::{
     actors::lent::KeepAlive,
+    connect::logouts::UserStream,
     node::{Node, PeerLink},
     protocol::{ItemsPermit, OutgoingItems},
 };
@@ -246,8 +247,8 @@ pub(crate) struct Arriving {
 
 /// Where the items of a stream come from.
 pub(crate) enum StreamInput {
-    /// The link, and the stream's number on it.
-    Peer(Arc<PeerLink>, u64),
+    /// The link, the stream's number on it, and its user.
+    Peer(Arc<PeerLink>, u64, Option<UserStream>),
     /// The items of a local call with encoded arguments.
     Here(Mutex<EncodedItems>, DecodeContext),
 }

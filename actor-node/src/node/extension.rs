@@ -159,8 +159,8 @@ pub(crate) trait Route: Send + Sync {
         id.node() == inner.id
     }
 
-    /// Returns `true` if a guest may pass this id, which belongs to no node.
-    fn is_open_to_guests(&self, id: &ActorId) -> bool {
+    /// Returns `true` if this guest may pass the id without having been given it.
+    fn is_open_to(&self, guest: &PeerLink, id: &ActorId) -> bool {
         false
     }
 

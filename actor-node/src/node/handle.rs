@@ -314,6 +314,9 @@ impl Node {
     }
 
     /// Removes a name. Returns `false` if no actor was registered under it.
+    ///
+    /// Clients keep the references that they have looked up. So a [guard by that name](actor_core::Intercepted::is_for) goes on
+    /// holding for the actor.
     pub fn unregister(&self, name: &str) -> bool {
         self.inner.kept.unregister(name)
     }

@@ -309,6 +309,7 @@ impl Inner {
 
     pub(crate) fn register(&self, name: &str, id: &ActorId) -> Result<(), SystemError> {
         self.kept.register(name, *id, &self.own(id)?)?;
+        self.keep_name(id, name);
         self.unless_ended(id)
     }
 

@@ -35,6 +35,7 @@ use crate::{
         connector::Connector,
         identity::{Authorize, PeerIdentity},
         peers::Peers,
+        terms::ExposedNames,
         tokens::OwnToken,
     },
     guests::{Guest, Guests},
@@ -94,8 +95,8 @@ pub struct Node {
 pub(crate) enum HandleRole {
     /// It keeps the node running.
     Guards(#[allow(dead_code, reason = "it is there to be dropped")] CloseGuard),
-    /// It decodes the references that this guest sends, and checks that the guest may pass them.
-    ReadsGuest(Arc<Guest>),
+    /// It decodes the references that this guest sends on this link, and checks that the guest may pass them.
+    ReadsGuest(Arc<Guest>, Weak<PeerLink>),
     /// It decodes the references that a node sends on this link, and checks them unless that node is trusted.
     ReadsNode(Weak<PeerLink>),
     /// It belongs to a reference to an actor of this guest.
@@ -203,6 +204,8 @@ pub(crate) struct PeerLink {
     pub(crate) identity: OnceLock<PeerIdentity>,
     /// The maker of the connection, this node's end of it, and the peer's token for its session.
     pub(crate) origin: OnceLock<(MadeBy, Side, Option<SessionToken>)>,
+    /// Set for a visitor of `Pages`, which reaches no other names.
+    pub(crate) exposed_names: OnceLock<ExposedNames>,
     /// This node's token, until the link is closed.
     pub(crate) token: Mutex<Option<OwnToken>>,
     /// The caller scope of calls that come from outside any actor of the peer.

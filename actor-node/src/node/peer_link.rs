@@ -42,7 +42,7 @@ impl PeerLink {
         let inbound = inner.inbound.share();
         Arc::new_cyclic(|this| {
             let role = match &guest {
-                Some(guest) => HandleRole::ReadsGuest(guest.clone()),
+                Some(guest) => HandleRole::ReadsGuest(guest.clone(), this.clone()),
                 None => HandleRole::ReadsNode(this.clone()),
             };
             let context = inner.decode_context_for(Some(role));
@@ -56,6 +56,7 @@ impl PeerLink {
                 inner: inner.clone(),
                 identity: OnceLock::new(),
                 origin: OnceLock::new(),
+                exposed_names: OnceLock::new(),
                 token: Mutex::default(),
                 caller: OnceLock::new(),
                 context_of_arguments: context.clone().with_memory(inbound.clone()),
@@ -255,6 +256,12 @@ impl PeerLink {
                 return false;
             }
             self.is_trusted.store(is_trusted, Ordering::Release);
+            if !is_trusted {
+                session.use_untrusted_chains();
+            }
+            if let Some(names) = &terms.exposed_names {
+                let _ = self.exposed_names.set(names.clone());
+            }
             if let Some(limits) = terms.limits(&self.inner.limits) {
                 session.set_limits(limits);
             }
@@ -402,7 +409,7 @@ impl PeerLink {
     /// Checks that the peer may call a method or constructor.
     ///
     /// # Errors
-    /// [`SystemError::Unauthorized`] if it may not, or if the hook panicked.
+    /// [`SystemError::Unauthorized`] if it may not, and [`SystemError::Service`] if the hook panicked.
     pub(crate) fn may_call(&self, method: &MethodInfo) -> Result<(), SystemError> {
         let public = !method.constructs();
         self.authorize(method, public)
@@ -423,10 +430,7 @@ impl PeerLink {
             (Some(peer), Some(authorize)) => match catch_panic(|| authorize(peer, method)) {
                 Ok(true) => Ok(()),
                 Ok(false) => Err(forms::forbidden(method.name())),
-                Err(_) => {
-                    let why = format!("{}: the `authorize` hook of the node asked has panicked", method.name());
-                    Err(forms::forbidden(&why))
-                }
+                Err(_) => Err(forms::broken_interceptor(method.name(), "the hook `authorize` has panicked")),
             },
             (Some(_), None) => Ok(()),
         }

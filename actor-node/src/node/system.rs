@@ -52,6 +52,7 @@ impl ActorSystem for Node {
     fn resign_id(&self, id: &ActorId) {
         if id.node() == self.inner.id {
             self.inner.actors.remove(id.instance());
+            self.inner.forget_names(id);
             if let Some((actor, names)) = self.inner.kept.forget(id) {
                 self.inner.report_end(*id, &actor, names);
             }

@@ -89,7 +89,7 @@ async fn named_at(
 
 /// Answers a peer's look-up.
 pub(crate) fn serve(link: &Arc<PeerLink>, Sought(name, methods): Sought, reply: Responder<ActorId>) {
-    let id = match registered(&link.inner, &name, &methods.unwrap_or_default()) {
+    let id = match link.check_name(&name).and_then(|()| registered(&link.inner, &name, &methods.unwrap_or_default())) {
         Ok(id) => id,
         Err(error) => return reply.send(Err(error)),
     };

@@ -23,6 +23,7 @@ use crate::{
         lent::{CHECK_PAUSE, KeepAlive, LoanVersions},
         tally::EARLIER_LINK,
     },
+    connect::logouts::Login,
     link::peer_key::PeerKey,
     message::{
         passing::{Passed, is_noting, note, noting},
@@ -287,20 +288,30 @@ impl Passed {
 impl PeerLink {
     /// Prepares the peer for references in a message that is about to be sent: tells it the addresses of the actors'
     /// nodes, and keeps the actors alive for it. Also begins to send the message's streams, and adds their numbers and
-    /// the names of extensions to `body`.
+    /// the names of extensions to `body`. The streams end when `login` does.
     ///
     /// # Errors
     /// Fails if the peer, or all peers together, would have references to more actors than allowed, or if too many
     /// streams are open.
     #[inline]
-    pub(crate) fn pass(&self, references: Option<Vec<Passed>>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
-        references.map_or(Ok(()), |references| self.pass_some(references, body))
+    pub(crate) fn pass(
+        &self,
+        references: Option<Vec<Passed>>,
+        body: &mut EncodeBuffer,
+        login: Option<Login<'_>>,
+    ) -> Result<(), Box<str>> {
+        references.map_or(Ok(()), |references| self.pass_some(references, body, login))
     }
 
     /// Does the work of `pass` for a message that has references or streams. Most messages have none.
-    fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+    fn pass_some(
+        &self,
+        mut references: Vec<Passed>,
+        body: &mut EncodeBuffer,
+        login: Option<Login<'_>>,
+    ) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
-        send_streams(self, streams, body)?;
+        send_streams(self, streams, body, login)?;
         // The routes take all entities out of `references`, so those that a guest needs on loan are copied first.
         let entities = self.entities_to_lend(&references);
         let mut names = EntityNames::default();
@@ -335,7 +346,7 @@ impl PeerLink {
             Passed::Actor { keep, .. } => keep.is_some(),
             _ => false,
         });
-        self.pass_some(references, &mut unsent)
+        self.pass_some(references, &mut unsent, None)
     }
 
     /// Keeps actors of this node alive for the peer, which is sent their plain ids.
@@ -372,14 +383,19 @@ impl PeerLink {
         Ok(())
     }
 
-    /// Decodes data from the peer, counts the references in it, and begins to read its streams.
+    /// Decodes data from the peer, counts the references in it, and begins to read its streams. Those end when `login` does.
     #[inline]
-    pub(crate) fn decode<R>(&self, body: &mut Bytes, decode: impl FnOnce(&mut Bytes) -> R) -> R {
+    pub(crate) fn decode<R>(
+        &self,
+        body: &mut Bytes,
+        login: Option<Login<'_>>,
+        decode: impl FnOnce(&mut Bytes) -> R,
+    ) -> R {
         let names = NameTable::at_end_of(body);
         let (decoded, references) = noting(|| NameTable::scope(names.as_ref(), || decode(body)));
         let rest = names.map_or(body.len(), |names| without_names(body, &names));
         if let Some(references) = references {
-            self.accept(references, &body[..rest]);
+            self.accept(references, &body[..rest], login);
         }
         decoded
     }
@@ -408,11 +424,11 @@ impl PeerLink {
     }
 
     /// Counts the references in a decoded message, and begins to read its streams. `body` ends with their numbers.
-    fn accept(&self, references: Vec<Passed>, body: &[u8]) {
+    fn accept(&self, references: Vec<Passed>, body: &[u8], login: Option<Login<'_>>) {
         for passed in references {
             match passed {
                 Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => self.has_sent(&held),
-                Passed::Arriving(stream) => claim_stream(self, &stream, body),
+                Passed::Arriving(stream) => claim_stream(self, &stream, body, login),
                 Passed::Actor { .. } | Passed::Departing(_) => {}
             }
         }

@@ -18,6 +18,7 @@ use crate::{
     operation_names::NODE_INSTANCE,
     operations::operation::{Needs, Operation, Responder},
     server::{
+        admission::is_refusal,
         permission::Permission,
         watch::{LinkingActors, WATCH},
     },
@@ -57,7 +58,7 @@ impl Default for LinkCheck {
 }
 
 /// Completes if a peer refuses to stop an actor, and never otherwise.
-type StopRefusal = BoxFuture<'static, NetworkError>;
+type StopRefusal = BoxFuture<'static, SystemError>;
 
 /// Asks an actor to stop, wherever it runs, even if the result is dropped.
 ///
@@ -82,12 +83,16 @@ pub(crate) fn request(node: &Node, target: &ActorId, time: StopTime) -> BoxFutur
 fn request_now(node: &Node, target: &ActorId, time: StopTime) -> BoxFuture<'static, Result<(), SystemError>> {
     let inner = &node.inner;
     if let Some(stopping) = inner.extensions.route(target).and_then(|route| route.stop(inner, target, time)) {
-        return detach(inner, Ok(stopping));
+        let log = inner.clone();
+        let target = *target;
+        let stopping =
+            async move { stopping.await.inspect_err(|error| log.failure_log.note_not_stopped(&target, error)) };
+        return detach(inner, Ok(Box::pin(stopping)));
     }
     let refusal = signal(node, target, Signal::Stop(time));
     Box::pin(async {
         let Some(refusal) = refusal else { return Ok(()) };
-        Err(SystemError::Network(refusal.await))
+        Err(refusal.await)
     })
 }
 
@@ -128,7 +133,7 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Stop
             if is_new && !link.is_trusted() {
                 link.state::<LinkingActors>().add(inner, &from);
             }
-            LINK.tell(&link, &(instance, from, news));
+            LINK.tell(&link, &link.as_shown((instance, from, news)));
             if is_new {
                 link.state::<LinkCheck>().0.call_once(|| warn_if_links_are_refused(&link, from));
             }
@@ -142,7 +147,9 @@ fn warn_if_links_are_refused(link: &Arc<PeerLink>, from: ActorId) {
     let asking = LINK.ask(link, &(NODE_INSTANCE, from, LinkSignal::Link));
     let peer = link.peer();
     link.inner.runtimes.run(Box::pin(async move {
-        if let Err(error @ SystemError::Unauthorized { .. }) = asking.await {
+        if let Err(error) = asking.await
+            && is_refusal(&error)
+        {
             let error = OneLine(error);
             tracing::warn!(%peer, %error, "a node refuses links, so its actors do not end with the linked ones here");
         }
@@ -158,7 +165,10 @@ fn send_stop(link: Arc<PeerLink>, instance: u64) -> StopRefusal {
     STOP.tell(&link, &instance);
     Box::pin(async move {
         match STOP.ask_within(&link, &NODE_INSTANCE, link.inner.settings.call_timeout_max).await {
-            Err(error @ SystemError::Unauthorized { .. }) => NetworkError::new(link.peer(), error.to_string()),
+            Err(error) if is_refusal(&error) => {
+                link.inner.failure_log.note_not_stopped(&ActorId::new(link.peer(), instance), &error);
+                error
+            }
             _ => pending().await,
         }
     })
@@ -176,13 +186,21 @@ fn send_stop_after_queue(link: &Arc<PeerLink>, instance: u64) -> StopRefusal {
         let Err(error) = asking.await else { return };
         // A node that shuts down stops the actor anyway.
         let is_refused = error.outcome() == Outcome::NotExecuted && error != SystemError::ShuttingDown;
-        if is_refused && let Err(error @ SystemError::Unauthorized { .. }) = sender.send(error) {
-            inner.dead_letter(&DeadLetter::new(ActorId::new(peer, instance).to_string(), STOP.name(), error));
+        if !is_refused {
+            return;
+        }
+        let actor = ActorId::new(peer, instance);
+        inner.failure_log.note_not_stopped(&actor, &error);
+        if let Err(error) = sender.send(error)
+            && is_refusal(&error)
+        {
+            inner.dead_letter(&DeadLetter::new(actor.to_string(), STOP.name(), error));
         }
     }));
     Box::pin(async move {
         match receiver.await {
-            Ok(error) => NetworkError::new(peer, error.to_string()),
+            Ok(error) if is_refusal(&error) || matches!(error, SystemError::Overloaded { .. }) => error,
+            Ok(error) => SystemError::Network(NetworkError::new(peer, error.to_string())),
             Err(_) => pending().await,
         }
     })

@@ -3,7 +3,8 @@
 use std::{any::Any, fmt, sync::Arc};
 
 use actor_core::{
-    __macro::MethodParts, CallScope, Credential, Header, MethodInfo, SystemError, catch_panic, find_instance_method,
+    __macro::MethodParts, CallScope, Credential, Header, MethodInfo, Outcome, SystemError, catch_panic,
+    find_instance_method,
 };
 use actor_wire::forms;
 
@@ -80,6 +81,7 @@ impl<'a> Admission<'a> {
     /// # fn user_of(_: &str) -> Option<String> { None }
     /// let builder = Node::builder().admit(|call| match call.credential().and_then(user_of) {
     ///     Some(name) => Ok(call.user(name)),
+    ///     None if call.metadata("user").is_some() => Ok(call), // a trusted node has passed its user on
     ///     None => Err("log in first"),
     /// });
     /// ```
@@ -171,6 +173,12 @@ pub(super) fn listed_method(name: &str, constructs: bool) -> Option<&'static Met
     listed.or_else(|| MethodInfo::find(name)).filter(|method| method.constructs() == constructs)
 }
 
+/// Returns `true` if a hook or an interceptor has refused a request, also for its rate, or has panicked at it.
+pub(crate) fn is_refusal(error: &SystemError) -> bool {
+    matches!(error, SystemError::Unauthorized { .. } | SystemError::Service { outcome: Outcome::NotExecuted, .. })
+        || error.retry_after().is_some()
+}
+
 /// Replaces the name of the method in a refusal, so that the peer does not learn which one the hook has seen.
 pub(crate) fn renamed(refusal: SystemError, method: &MethodInfo, name: &str) -> SystemError {
     match refusal {
@@ -180,6 +188,7 @@ pub(crate) fn renamed(refusal: SystemError, method: &MethodInfo, name: &str) -> 
             let code = why.strip_suffix(text).unwrap_or_default();
             SystemError::Unauthorized { why: format!("{code}{}", text.replacen(method.name(), name, 1)).into() }
         }
+        SystemError::Service { why, outcome, .. } => SystemError::Service { method: name.into(), why, outcome },
         error => error,
     }
 }
@@ -201,7 +210,7 @@ fn ask(
     let peer = link.identity.get().ok_or_else(|| refusal("the peer is not connected"))?;
     // A panic must not end the task that serves all calls of this peer.
     let answer = catch_panic(|| hook(Admission { peer, method, credential, caller, added: Admitted::default() }));
-    let answer = answer.map_err(|_| refusal("the `admit` hook of the node asked has panicked"))?;
+    let answer = answer.map_err(|_| forms::broken_interceptor(method.name(), "the hook `admit` has panicked"))?;
     let admitted = answer.map_err(|reason| refusal(&reason))?;
     if let Some(user) = &admitted.user {
         check_name(user).map_err(|reason| refusal(&reason))?;

@@ -78,7 +78,9 @@ pub(crate) fn begin(link: &Arc<PeerLink>, callee: &CalledMethod, call: ArrivedCa
         reply.fail(Refusal::NeedsTypes.error(info.name()));
         return None;
     }
-    let decoder = |body| NodeDecoder::of_peer(body, link.clone(), written.clone());
+    reply.login.admit(&header);
+    let login = reply.login.clone();
+    let decoder = |body| NodeDecoder::of_peer(body, link.clone(), login, written.clone());
     match target {
         CallTarget::Actor(actor) => {
             let _calling = note_call(link, info);

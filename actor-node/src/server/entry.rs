@@ -46,11 +46,12 @@ pub(crate) async fn let_in(
     let method = call.method;
     let arrived = header.clone();
     let served = Served::of_own(inner, call.target, &arrived);
-    let passed = pass(inner, call, header, actor).await;
+    let passed = pass_interceptors(inner, call, header, actor).await;
     passed.inspect_err(|error| served.refuse(method, &arrived, error))
 }
 
-async fn pass(
+/// Does what [`let_in`] does, but does not report a refusal.
+pub(crate) async fn pass_interceptors(
     inner: &Arc<Inner>,
     call: InterceptedCall,
     header: Header,

@@ -12,7 +12,7 @@ use actor_core::{
 };
 use actor_wire::{Instant, forms::Refusal, now};
 
-use super::admission::listed_method;
+use super::admission::{is_refusal, listed_method};
 use crate::{
     node::{Inner, PeerLink},
     operation_names::{NODE_INSTANCE, OPERATION_PREFIX},
@@ -88,6 +88,7 @@ pub(crate) struct FailureLog {
     other_version: LogLimit,
     dead_letters: DeadLetterLog,
     unconfirmed: LogLimit,
+    not_stopped: LogLimit,
     /// Each admits one timeout of a method in a minute, which then gets no warning.
     spared_timeouts: [LogLimit; 2],
 }
@@ -228,8 +229,8 @@ fn cause_of(error: &SystemError, from: Option<&PeerLink>, details: &str) -> Stri
     // The reason of this error may quote an argument.
     let SystemError::BadArguments { .. } = error else { return error.to_string() };
     let is_of_guest = from.is_some_and(|link| !link.is_trusted());
-    let trust = if is_of_guest { ", or have a reference that needs `trust`" } else { "" };
-    format!("its arguments could not be decoded{trust}; {details} says why")
+    let reference = if is_of_guest { ", or have a reference that this node has not given to the guest" } else { "" };
+    format!("its arguments could not be decoded{reference}; {details} says why")
 }
 
 /// Removes a secret from a text, also where it is quoted as by `Debug`, or without the white space around it.
@@ -407,6 +408,16 @@ impl FailureLog {
                 skipped = line.skipped,
                 "a caller has a version of a method that does not fit this one"
             );
+        }
+    }
+
+    /// Writes a warning if another node has refused to stop an actor. The result of `stop` is easy to ignore.
+    pub(crate) fn note_not_stopped(&self, actor: &ActorId, error: &SystemError) {
+        if is_refusal(error)
+            && let Some(line) = self.not_stopped.admit(())
+        {
+            let error = OneLine(error);
+            tracing::warn!(target: CALLER_TARGET, %actor, %error, skipped = line.skipped, "a node has refused to stop an actor");
         }
     }
 

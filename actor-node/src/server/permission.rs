@@ -37,7 +37,7 @@ impl Permission {
     /// Checks that the peer has this permission.
     ///
     /// # Errors
-    /// [`SystemError::Unauthorized`] if it has not, or if the hook panicked.
+    /// [`SystemError::Unauthorized`] if it has not, and [`SystemError::Service`] if a hook panicked.
     pub(crate) fn check(&self, link: &PeerLink) -> Result<(), SystemError> {
         link.authorize(&self.info, self.is_public)?;
         if self.is_public { Ok(()) } else { admit_request(link, &self.info).map(drop) }

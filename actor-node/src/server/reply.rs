@@ -11,6 +11,7 @@ use bytes::Bytes;
 
 use super::failures::{CallRecord, Served, without_credential};
 use crate::{
+    connect::logouts::CallLogin,
     message::{
         any_value::{Encodable, Thrown},
         error_policy::without_type,
@@ -37,6 +38,7 @@ pub struct NodeReply {
     instance: u64,
     method: Arc<RemoteMethod>,
     pub(crate) call: CallRecord,
+    pub(crate) login: CallLogin,
     /// Set if interceptors wait for the end of the call.
     observer: Option<Observer>,
     answered: bool,
@@ -60,7 +62,8 @@ impl NodeReply {
         if matches!(kind, InboundKind::Cast(_)) {
             link.cast_begun();
         }
-        Self { link, kind, instance, method, call, observer: None, answered: false }
+        let login = CallLogin::begin(&link.inner);
+        Self { link, kind, instance, method, call, login, observer: None, answered: false }
     }
 
     /// Has the end of the call reported to its interceptors.
@@ -114,7 +117,9 @@ impl NodeReply {
         let method = self.method.clone();
         // A second `NodeReply` takes over the peer's call. `Cast(None)` is only a placeholder until `once` exists.
         let kind = std::mem::replace(&mut self.kind, InboundKind::Cast(None));
-        let to_peer = Self { link, kind, method, call: CallRecord::NONE, observer: self.observer.take(), ..*self };
+        let login = self.login.clone();
+        let to_peer =
+            Self { link, kind, method, call: CallRecord::NONE, login, observer: self.observer.take(), ..*self };
         let once = OnceReply::new(id, move |result| match result {
             Ok(result) => to_peer.send_recorded(result),
             Err(error) => to_peer.fail(error),
@@ -195,7 +200,7 @@ impl NodeReply {
             report_failures(references, &self.link.inner, self.instance, method);
         }
         let encoded = encoded.map_err(|error| format!("it could not be encoded: {error}").into());
-        match encoded.and_then(|()| self.link.pass(references, body)) {
+        match encoded.and_then(|()| self.link.pass(references, body, self.login.get())) {
             Ok(()) => self.send(thrown, body),
             Err(why) => {
                 let error = SystemError::BadReply { method: self.method.name.clone(), why };

@@ -17,7 +17,7 @@ use std::{
 use actor_core::{
     __spans::mark_current, ActorId, CallSide, Code, Coded as _, ErrorType, MethodInfo, OwnError, SystemError, TextError,
 };
-use actor_wire::{ErrorRules, forms, returned_code};
+use actor_wire::{ErrorRules, brief, forms, returned_code};
 
 use crate::{
     message::passing::{ItemBatch, ItemSource, Passed},
@@ -41,13 +41,15 @@ pub(super) fn end_with(error: OwnError<'_>, text: &dyn Display) -> SystemError {
     let code = stated_code(error.value).unwrap_or(Code::Internal);
     let whole = with_causes(error.value).unwrap_or_else(|| format!("{text:#}"));
     note(ErrorType::of_stream(error.name, code), whole);
-    forms::opaque(code, &text.to_string())
+    // A reader may pass the error on to a guest, and its text has no place for causes.
+    forms::opaque(code, &brief(text))
 }
 
-/// Returns `true` for an error that ends streams while all is well, as when an entity moves or a subscriber is slow.
+/// Returns `true` for an error that ends streams while all is well, as when an entity moves, a subscriber is slow or a user logs out.
 fn is_usual_end(error: &SystemError) -> bool {
     use SystemError::{ActorStopped, Cancelled, Overloaded, ShuttingDown, WrongNode};
     matches!(error, ActorStopped { .. } | Cancelled | Overloaded { .. } | ShuttingDown | WrongNode { .. })
+        || *error == forms::logged_out()
 }
 
 fn note(class: ErrorType, text: String) {

@@ -21,6 +21,7 @@ use actor_wire::{Instant, lock, now, runtime};
 use bytes::Bytes;
 
 use crate::{
+    connect::logouts::{Login, StreamNumber, UserStream},
     link::shared_session::SentBy,
     message::{
         encoded::EncodedItems,
@@ -99,7 +100,12 @@ impl Drop for StreamTicket {
 ///
 /// # Errors
 /// Fails if too many streams are open, or if the link is closed.
-pub(crate) fn send_streams(link: &PeerLink, streams: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+pub(crate) fn send_streams(
+    link: &PeerLink,
+    streams: Vec<Passed>,
+    body: &mut EncodeBuffer,
+    login: Option<Login<'_>>,
+) -> Result<(), Box<str>> {
     let mut count = 0_u64;
     for passed in streams {
         if let Passed::Departing(stream) = passed
@@ -115,6 +121,7 @@ pub(crate) fn send_streams(link: &PeerLink, streams: Vec<Passed>, body: &mut Enc
             let sending = ItemSender {
                 link: this,
                 number,
+                user: login.and_then(|login| link.end_at_logout(StreamNumber::Sent(number), login)),
                 source,
                 items: OutgoingItems::default(),
                 is_over: false,
@@ -133,12 +140,13 @@ pub(crate) fn send_streams(link: &PeerLink, streams: Vec<Passed>, body: &mut Enc
 }
 
 /// Begins to read a stream from a message that was just decoded. `rest` is what is left of the message.
-pub(crate) fn claim_stream(link: &PeerLink, stream: &Arc<Arriving>, rest: &[u8]) {
+pub(crate) fn claim_stream(link: &PeerLink, stream: &Arc<Arriving>, rest: &[u8], login: Option<Login<'_>>) {
     let Some(this) = link.this() else { return };
     let Some(number) = in_list(rest, stream.position) else { return };
     let claimed = link.with(|session| session.claim_items(now(), number));
     let is_claimed = claimed.is_ok();
-    let _ = stream.from.set(claimed.map(|()| StreamInput::Peer(this, number)));
+    let user = || link.end_at_logout(StreamNumber::Received(number), login?);
+    let _ = stream.from.set(claimed.map(|()| StreamInput::Peer(this, number, user())));
     // The value may have been dropped already, for example because a later part of the message is invalid.
     if is_claimed && Arc::strong_count(stream) == 1 {
         link.with(|session| session.close_items(number));
@@ -149,6 +157,7 @@ pub(crate) fn claim_stream(link: &PeerLink, stream: &Arc<Arriving>, rest: &[u8])
 struct ItemSender {
     link: Arc<PeerLink>,
     number: u64,
+    user: Option<UserStream>,
     source: Box<dyn ItemSource>,
     /// Items that the reader had no room for.
     items: OutgoingItems,
@@ -225,7 +234,7 @@ impl ItemSender {
     fn fill(&mut self, cx: &mut Context<'_>, mut room: ItemsPermit, now: Instant) -> Poll<()> {
         // The names of entities follow the items, and have to fit into a message with them.
         room.bytes = room.bytes.min(room.item_bytes_max.div_ceil(8));
-        let Self { source, items, link, .. } = self;
+        let Self { source, items, link, user, .. } = self;
         let mut references = None;
         let mut long_items = link.long_items();
         let filled = noting_for(link.audience(), &mut references, || {
@@ -239,7 +248,7 @@ impl ItemSender {
         if let Some(Err(error)) = &mut items.end {
             *error = link.as_shown(error.clone());
         }
-        if let Err(what) = link.pass(references, &mut items.body) {
+        if let Err(what) = link.pass(references, &mut items.body, user.as_ref().map(UserStream::login)) {
             *items = OutgoingItems { end: Some(Err(SystemError::Overloaded { what })), ..OutgoingItems::default() };
         }
         link.compress_items(long_items, &mut items.body);
@@ -307,8 +316,8 @@ impl Reading {
         if self.is_over {
             return Poll::Ready(None);
         }
-        let (link, number) = match self.stream.from.get() {
-            Some(Ok(StreamInput::Peer(link, number))) => (link, *number),
+        let (link, number, user) = match self.stream.from.get() {
+            Some(Ok(StreamInput::Peer(link, number, user))) => (link, *number, user),
             Some(Ok(StreamInput::Here(items, context))) => {
                 let next = lock(items).as_mut().poll_next(cx);
                 let item = ready!(next).map(|item| {
@@ -361,7 +370,9 @@ impl Reading {
         };
         let count = items.count.min(DECODED_MAX);
         items.count -= count;
-        let decoded = link.decode(&mut items.body, |body| catch_panic(|| decode(body, count as usize, &context, more)));
+        let login = user.as_ref().map(UserStream::login);
+        let decoded =
+            link.decode(&mut items.body, login, |body| catch_panic(|| decode(body, count as usize, &context, more)));
         let mut why = why_undecodable(decoded);
         if why.is_none() && items.count == 0 && !items.body.is_empty() && !is_stream_list(&items.body) {
             // The last item was not read to its end.
@@ -380,7 +391,7 @@ impl Reading {
     /// Tells the peer that no more items are wanted, unless the stream has ended already.
     fn close(&mut self) {
         let was_over = mem::replace(&mut self.is_over, true);
-        if !was_over && let Some(Ok(StreamInput::Peer(link, number))) = self.stream.from.get() {
+        if !was_over && let Some(Ok(StreamInput::Peer(link, number, _))) = self.stream.from.get() {
             self.items = None;
             link.with(|session| session.close_items(*number));
         }

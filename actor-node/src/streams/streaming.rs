@@ -156,7 +156,7 @@ impl<T> Streaming<T> {
 
     /// Creates a stream that ends with the first error of `stream`.
     ///
-    /// The reader gets the error as [`SystemError::Opaque`], with its text. A [`SystemError`] is passed on as it is.
+    /// The reader gets the error as [`SystemError::Opaque`], with its outermost text. A [`SystemError`] is passed on as it is.
     ///
     /// The error counts for the method that has returned the stream, and its [code](SystemError::code) is `Internal`. It keeps
     /// the code from its impl of [`Coded`](actor_core::Coded) if any distributed method returns that type of error. So let the

@@ -237,6 +237,24 @@ impl Session {
         if self.may_compress { self.agreed.message_length_max } else { 0 }
     }
 
+    /// Gives the latest call or cast a shorter chain for the case that the peer is not trusted. The session has no connection yet.
+    pub fn set_untrusted_chain(&mut self, chain: &[u8]) {
+        if let Some(pending) = self.waiting.back().and_then(|key| self.calls.waiting(*key)) {
+            pending.untrusted_chain = Some(chain.into());
+        }
+    }
+
+    /// Has the calls and casts that wait for the connection use their [chains for an untrusted peer](Self::set_untrusted_chain).
+    pub fn use_untrusted_chains(&mut self) {
+        for key in &self.waiting {
+            let Some(pending) = self.calls.waiting(*key) else { continue };
+            let Some(chain) = pending.untrusted_chain.take() else { continue };
+            self.waiting_bytes = self.waiting_bytes.saturating_sub(pending.length());
+            pending.chain = chain.into();
+            self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
+        }
+    }
+
     /// Fits the calls and casts that have waited to the connection's limit.
     pub(super) fn fit_waiting(&mut self) {
         for key in &self.waiting {
@@ -327,7 +345,18 @@ impl Session {
         let &OutgoingCall { instance, method, trace, chain, .. } = call;
         let method = self.remembered(method);
         let chain = Bytes::copy_from_slice(chain);
-        Pending { is_cast, instance, behind: instance, place: None, method, deadline, trace, chain, body }
+        Pending {
+            is_cast,
+            instance,
+            behind: instance,
+            place: None,
+            method,
+            deadline,
+            trace,
+            chain,
+            untrusted_chain: None,
+            body,
+        }
     }
 
     /// Appends a request to the connection's queue, and begins those that have room.

@@ -458,7 +458,7 @@ impl Session {
     }
 
     /// Ends a stream from the peer with an error of this node. The items that were not read are dropped.
-    fn fail_stream(&mut self, stream: u64, error: SystemError) {
+    pub fn fail_stream(&mut self, stream: u64, error: SystemError) {
         let Some(receiving) = self.streams.receiving.get_mut(&stream).filter(|receiving| receiving.has_reader) else {
             return;
         };

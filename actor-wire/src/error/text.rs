@@ -95,8 +95,8 @@ fn write_cause(error: &SystemError, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         E::NameTaken { name } => write!(f, "the name `{name}` is taken by another actor"),
         E::UnknownNode { node } => write!(
             f,
-            "unknown node {node}: connect to its address first; a node that passes a reference on has to `trust` both the \
-             actor's node and the receiver"
+            "unknown node {node}: unless it has ended or restarted, connect to its address first; a node that passes a \
+             reference on has to `trust` both the actor's node and the receiver"
         ),
         E::WrongType { actor, expected } => f.write_str(&wrong_type(actor, expected)),
         E::BadAddress { address, why } => f.write_str(&bad_address(address, why)),

@@ -1,9 +1,12 @@
-//! Codes that travel in the texts of errors: `NOT_FOUND: no such item`.
+//! Codes that travel in the texts of errors: `NOT_FOUND: no such item`. So does an error's text for guests.
 
 use crate::{Code, SystemError};
 
 /// What follows the code in the last cause of a `TextError`.
 const OF_CAUSE: &str = "the code of this error";
+
+/// What precedes the text for guests among the causes of a `TextError`.
+const BEFORE_BRIEF: &str = "the text of this error for guests: ";
 
 /// Returns the code that a text begins with, and the rest of the text.
 #[must_use]
@@ -60,6 +63,21 @@ pub(crate) fn pop_code(causes: &mut Vec<String>) -> Code {
     code
 }
 
+/// Appends the text for guests to the causes of a `TextError`, if it has one beside its `text`.
+pub(crate) fn push_brief(brief: Option<&str>, text: &str, causes: &mut Vec<String>) {
+    // A cause of the user's may look like such a text by itself.
+    if brief.is_some() || causes.last().is_some_and(|last| last.starts_with(BEFORE_BRIEF)) {
+        causes.push([BEFORE_BRIEF, brief.unwrap_or(text)].concat());
+    }
+}
+
+/// Removes the text for guests from the causes of a `TextError`, and returns it.
+pub(crate) fn pop_brief(causes: &mut Vec<String>) -> Option<Box<str>> {
+    let brief = causes.last()?.strip_prefix(BEFORE_BRIEF)?.into();
+    causes.pop();
+    Some(brief)
+}
+
 fn last_code(causes: &[String]) -> Option<Code> {
     let (code, rest) = code_in(causes.last()?)?;
     if rest == OF_CAUSE { Some(code) } else { None }
@@ -81,6 +99,18 @@ mod tests {
                 let mut causes = vec![text.to_owned()];
                 push_code(code, &mut causes);
                 assert_eq!((pop_code(&mut causes), causes), (code, vec![text.to_owned()]));
+            }
+        }
+    }
+
+    #[test]
+    fn no_cause_is_taken_for_the_text_for_guests() {
+        for cause in ["x", "the text of this error for guests: x"] {
+            for brief in [None, Some("outer")] {
+                let mut causes = vec![cause.to_owned()];
+                push_brief(brief, "outer: inner", &mut causes);
+                let read = pop_brief(&mut causes).unwrap_or_else(|| "outer: inner".into());
+                assert_eq!((&*read, causes), (brief.unwrap_or("outer: inner"), vec![cause.to_owned()]));
             }
         }
     }

@@ -8,6 +8,7 @@
 //! | a credential between other actor systems | a second line of the trace | `call_header.rs` |
 //! | a refusal that the calling node acts on | another error, with a fixed reason | `refusal.rs` |
 //! | the code of a rejection, or of an error whose type is not sent | the beginning of a text | `code.rs` |
+//! | the code of a `TextError`, and its text for guests | its last causes | `code.rs` |
 //! | the search for an entity, and news about its store | the look-up of a name that no actor can have | `look_up.rs` |
 //! | the request for a receipt | the watch of an actor that does not exist | this one |
 

@@ -74,7 +74,13 @@ pub fn pause_in(error: &SystemError) -> Option<Duration> {
     Some(Duration::new(whole.parse().ok()?, nanos))
 }
 
-/// Returns the error for a call of `method` that has not run, because one of its interceptors is broken.
+/// Returns the error that ends the streams of a user at a logout.
+#[must_use]
+pub fn logged_out() -> SystemError {
+    super::unauthenticated("the user has logged out")
+}
+
+/// Returns the error for a call of `method` that has not run, because an interceptor or a hook is broken.
 #[must_use]
 pub fn broken_interceptor(method: &str, why: &str) -> SystemError {
     SystemError::Service { method: method.into(), why: why.into(), outcome: Outcome::NotExecuted }

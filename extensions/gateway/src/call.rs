@@ -65,7 +65,7 @@ pub(crate) async fn call(
     let called = if actor.has_interceptors() {
         Either::Left(Box::pin(call_intercepted(shared, actor, method, arguments, encoding, options)))
     } else {
-        Either::Right(try_call(shared, actor, method, arguments, encoding, options))
+        Either::Right(try_call(shared, actor, method, arguments, encoding, options.to_call(shared)))
     };
     let result = if takes_stream {
         let until_end = Box::pin(async {
@@ -107,10 +107,9 @@ pub(crate) fn try_call(
     method: &'static MethodInfo,
     arguments: Encoded,
     encoding: Encoding,
-    options: &Options,
+    call: IncomingCall,
 ) -> impl Future<Output = Result<Encoded, CallError<Encoded>>> + use<> {
     let (written, json) = encoding.parts();
-    let call = options.to_call(shared);
     let after = call.timeout;
     let called = actor.call_with(method, arguments, written, call, json, shared.judge.clone());
     let late = move |_| Err(SystemError::Deadline { after, outcome: Outcome::Unknown }.into());

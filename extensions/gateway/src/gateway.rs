@@ -1,14 +1,14 @@
 //! The gateway that users build and start.
 
 use std::{
-    fmt, io,
+    fmt,
     net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::Arc,
     time::Duration,
 };
 
 use actor_core::{ActorRef, ActorSystem, AnyRef, MethodInfo, MethodList};
-use actor_node::Node;
+use actor_node::{__private::has_hooks, Node};
 use tokio::{
     net::{TcpListener, ToSocketAddrs},
     sync::watch,
@@ -18,6 +18,7 @@ use tokio::{
 use crate::{
     Client, ErrorStatus, GrpcContract,
     catalog::failure::REFUSALS,
+    error::GatewayError,
     http::{
         self,
         admission::{Admission, Denied},
@@ -273,8 +274,8 @@ impl Gateway {
     /// Sets a function that decides which methods a client may call. It receives the client, the name under which the actor
     /// is registered, and the method.
     ///
-    /// Methods that a client may not call look to it as if they did not exist. If the function panics, the call is
-    /// refused.
+    /// Methods that a client may not call look to it as if they did not exist. If the function panics, the call
+    /// fails with 500 or `INTERNAL`, and does not run.
     ///
     /// ```
     /// # use actor_gateway::Gateway;
@@ -292,6 +293,9 @@ impl Gateway {
     /// that they call. Other headers do not reach methods.
     ///
     /// A request is refused if the value is not printable ASCII. Several values are joined with commas.
+    ///
+    /// Without the hook [`admit`](Self::admit), the header `user` names the user of a call, whom interceptors then take as logged in.
+    /// Pass it only behind a proxy that sets it.
     #[must_use]
     pub fn pass_header(mut self, name: &str) -> Self {
         self.settings.passed.push(name.to_ascii_lowercase().into());
@@ -440,6 +444,8 @@ impl Gateway {
     /// - [`GatewayError::EmptyToken`] if a bearer token is empty, or all of them are only white space.
     /// - [`GatewayError::Origin`] if an [allowed origin](Self::allow_origin) is not a site.
     /// - [`GatewayError::NothingExposed`] if no name is [exposed](Self::expose), or has a contract.
+    /// - [`GatewayError::Unguarded`] if the node has the hook `admit` or `authorize`, and the gateway has none of
+    ///   [`admit`](Self::admit), [`bearer_token`](Self::bearer_token) and [`authorize`](Self::authorize).
     /// - [`GatewayError::NoAdmission`] if entities are exposed by key without [`admit`](Self::admit).
     /// - [`GatewayError::NoMethods`] if an entity is exposed without [`expose_methods`](Self::expose_methods).
     /// - [`GatewayError::UnknownMethod`] if a [listed method](Self::expose_methods) does not exist.
@@ -525,6 +531,9 @@ impl Gateway {
         {
             return Err(GatewayError::NoAdmission { name: name.clone() });
         }
+        if has_hooks(&node) && !settings.access.is_guarded() {
+            return Err(GatewayError::Unguarded);
+        }
         let hook = settings.hook.as_ref().map(HookThreads::start).transpose().map_err(GatewayError::Listen)?;
         let shared = Shared::new(node, settings, hook);
         check_listed_methods(&shared)?;
@@ -592,8 +601,10 @@ impl GatewayHandle {
         self.address
     }
 
-    /// Ends the open streams of a user at this gateway, and returns their number. Call it after the user has logged out or
-    /// lost a right. `user` is the metadata of that name. A stream whose login is still in flight ends, too, but is not counted.
+    /// Ends the open streams of a user at this gateway, and returns their number. Call it after the user has lost a
+    /// right. At a logout, [`Node::dismiss_user`] does this for all gateways of its node.
+    ///
+    /// `user` is the metadata of that name. A stream whose login is still in flight ends, too, but is not counted.
     ///
     /// The streams take no further item from their actors, and fail with 401. Generated clients then subscribe again, so the
     /// [hook](Gateway::admit) decides about each anew. Other gateways notice when they
@@ -636,71 +647,4 @@ impl fmt::Debug for GatewayHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("GatewayHandle").field("address", &self.address).finish_non_exhaustive()
     }
-}
-
-/// The reason why a gateway could not start.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum GatewayError {
-    /// The address is not one of this machine, or is in use.
-    #[error("the gateway cannot listen: {0}")]
-    Listen(#[source] io::Error),
-    /// A bearer token is empty, for example because a variable of the environment was not set.
-    #[error("a bearer token is empty, and would admit clients without a token")]
-    EmptyToken,
-    /// The certificate or its key cannot be used.
-    #[error("the gateway's certificate cannot be used: {why}")]
-    Certificate {
-        /// The reason, in words.
-        why: String,
-    },
-    /// The name that was passed to [`Gateway::credential_header`] cannot be used.
-    #[error("{name:?} cannot have the credential: {why}")]
-    CredentialHeader {
-        /// The name, in lower case.
-        name: String,
-        /// The reason, in words.
-        why: String,
-    },
-    /// No browser would send this origin.
-    #[error("`{origin}` is not an origin: expected `*`, or a site such as `https://app.example.com`")]
-    Origin {
-        /// The text that was passed to [`Gateway::allow_origin`].
-        origin: String,
-    },
-    /// An actor does not fit its contract, or the descriptors of a service cannot be used.
-    #[error("the gateway cannot serve `{service}`: {why}")]
-    Contract {
-        /// The full name of the service.
-        service: String,
-        /// The methods and fields that do not fit.
-        why: String,
-    },
-    /// The gateway has neither an [exposed](Gateway::expose) name nor a [contract](Gateway::contract).
-    #[error("the gateway exposes nothing: call `expose` with the name of each actor that its clients may use")]
-    NothingExposed,
-    /// Any client could read, change and create any entity of a type.
-    #[error(
-        "any client could reach all of the entities `{name}`: call `admit` with a hook that decides who may use which"
-    )]
-    NoAdmission {
-        /// The name under which they are exposed.
-        name: String,
-    },
-    /// Clients could call the methods of an entity that are meant for the posts of other entities.
-    #[error(
-        "`{name}` exposes an entity, whose methods may be meant for posts: list those for clients with `expose_methods`"
-    )]
-    NoMethods {
-        /// The name under which the entity, or the type of entities, is exposed.
-        name: String,
-    },
-    /// [`Gateway::expose_methods`] lists a method that the actor does not have, or a name that is not exposed.
-    #[error("`expose_methods` lists `{method}`, but nothing that is exposed as `{name}` has such a method")]
-    UnknownMethod {
-        /// The name of the actor, or of the type of entities.
-        name: String,
-        /// The method that is listed.
-        method: String,
-    },
 }

@@ -6,6 +6,7 @@
 
 mod call;
 mod catalog;
+mod error;
 mod gateway;
 mod grpc;
 mod http;
@@ -14,7 +15,8 @@ mod server;
 
 pub use self::{
     catalog::error_status::ErrorStatus,
-    gateway::{Gateway, GatewayError, GatewayHandle},
+    error::GatewayError,
+    gateway::{Gateway, GatewayHandle},
     grpc::{
         contract::GrpcContract,
         envelope::{GrpcEvent, GrpcMetadata, GrpcResponse, GrpcStatus},

@@ -1,6 +1,6 @@
 //! The node calls its guests, whatever another guest or a pause does.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use distributed_actor::{ActorRef, Limits, Node, distributed_actor, transport::Accept};
 use tokio::{
@@ -89,7 +89,7 @@ async fn a_line_that_cannot_be_sent_costs_the_room_no_screen_and_a_guest_that_le
 
 #[tokio::test(start_paused = true)]
 async fn a_page_may_pause_for_a_minute_unless_the_program_has_chosen_another_time() {
-    let as_page: fn(Accept) -> Accept = Accept::as_page;
+    let as_page: fn(Accept) -> Accept = |accept| accept.as_page(Arc::default());
     for (prepare, ping_interval, silence_max, pause, stays) in [
         (as_page, 1, 5, 50, true),
         (as_page, 3, 5, 50, true),

@@ -1,13 +1,17 @@
 //! What a guest can reach, and what it cannot.
 
 mod callbacks;
+mod causes;
 mod dials;
 mod errors;
 mod identity;
 mod limits;
+mod logouts;
+mod metadata;
 mod model;
 mod pending_requests;
 mod reference_cycles;
+mod refusals;
 mod rights;
 mod servers;
 mod simulated;

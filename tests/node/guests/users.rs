@@ -78,15 +78,6 @@ async fn a_callback_shows_a_guest_its_own_user_and_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_without_users_passes_all_metadata_on_to_its_guests() {
-    let scene = Scene::begin().await;
-    let (client, shop) = scene.guest().await;
-    shop.keep(client.spawn(Shelf::default())).await.unwrap();
-    let porter = scene.server.spawn(Porter(scene.shop.clone()));
-    assert_eq!(porter.shown("user".into()).metadata("user", "anna").await.unwrap().unwrap(), "anna");
-}
-
-#[tokio::test(start_paused = true)]
 async fn each_call_has_the_user_of_its_connection_whatever_it_claims() {
     let scene = Scene::with(|builder| {
         builder.admit(|call| if call.metadata("user") == Some("anna") { Ok(call) } else { Err("not anna") })

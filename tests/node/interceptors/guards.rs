@@ -80,7 +80,7 @@ async fn a_guard_knows_each_name_of_an_actor_however_it_is_reached() {
         assert_eq!(system(till.pay(9).await), unauthorized("only for root"));
     }
     shop.server.unregister("admin");
-    assert_eq!(service.pay(1).await, Ok(1));
+    assert_eq!(system(service.pay(1).await), unauthorized("only for root"));
 }
 
 #[tokio::test(start_paused = true)]

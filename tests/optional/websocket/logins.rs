@@ -71,7 +71,7 @@ impl Site {
         let sessions = Arc::new(Sessions::default());
         sessions.users.lock().unwrap().extend([("a", "anna"), ("b", "bert")]);
         let store = sessions.clone();
-        let pages = Pages::new(&server).login(async move |request| {
+        let pages = Pages::new(&server).expose("desk").login(async move |request| {
             let cookie = request.uri().query()?;
             let user = store.find(cookie).await?;
             Some(Login::new(user).with(Cookie(cookie.into())))
@@ -170,7 +170,8 @@ async fn a_subscriber_without_a_user_comes_back_by_itself_after_a_refusal() {
         dials.send_modify(|count| *count += 1);
         ready(if (2..=3).contains(&*dials.borrow()) { Err(StatusCode::FORBIDDEN) } else { Ok(request) })
     });
-    let address = serve_app(Router::new().nest_service("/actors", Pages::new(&server)).layer(refusing)).await;
+    let address =
+        serve_app(Router::new().nest_service("/actors", Pages::new(&server).expose("desk")).layer(refusing)).await;
     let client = page().await;
     let desk: ActorRef<Desk> = client.service(format!("ws://{address}/actors"), "desk").unwrap();
     let screen = client.spawn(Desk);
@@ -184,7 +185,7 @@ async fn a_page_outlasts_an_outage_of_the_store_of_sessions() {
     let server = page().await;
     server.register("desk", &server.spawn(Desk)).unwrap();
     let (dials, mut seen) = watch::channel(0);
-    let pages = Pages::new(&server).try_login(async move |_| {
+    let pages = Pages::new(&server).expose("desk").try_login(async move |_| {
         dials.send_modify(|count| *count += 1);
         let is_down = *dials.borrow() % 3 != 0;
         if is_down { Err("the store is down") } else { Ok(Some(Login::new("anna").with(Cookie("a".into())))) }
@@ -216,7 +217,7 @@ async fn a_connection_ends_a_minute_after_its_login_and_outlasts_an_outage() {
         server.register("desk", &server.spawn(Desk)).unwrap();
         let answer = Arc::new(Mutex::new(same));
         let read = answer.clone();
-        let pages = Pages::new(&server).try_login(async move |request| {
+        let pages = Pages::new(&server).expose("desk").try_login(async move |request| {
             assert_eq!(request.uri().query(), Some("a"));
             let answer = *read.lock().unwrap();
             match answer {
@@ -250,7 +251,9 @@ async fn the_check_of_a_login_ends_with_its_connection_and_does_not_keep_the_nod
     server.register("desk", &server.spawn(Desk)).unwrap();
     let kept = Arc::new(());
     let in_hook = kept.clone();
-    let pages = Pages::new(&server).login(async move |_| Some(Login::new("anna").with(Arc::strong_count(&in_hook))));
+    let pages = Pages::new(&server)
+        .expose("desk")
+        .login(async move |_| Some(Login::new("anna").with(Arc::strong_count(&in_hook))));
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("ws://{}/actors", listener.local_addr().unwrap());
     let serving = tokio::spawn(axum::serve(listener, Router::new().nest_service("/actors", pages)).into_future());

@@ -7,6 +7,7 @@
 
 pub mod cluster;
 pub mod directory;
+pub mod exposing;
 pub mod guests;
 pub mod handover;
 pub mod kinds;

@@ -13,6 +13,8 @@ use tokio::{
 };
 
 use crate::PATIENCE;
+#[allow(unused_imports, reason = "only the last release needs it")]
+use crate::exposing::Expose as _;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct Lobby {}
@@ -62,7 +64,10 @@ pub async fn serve() -> (Node, String) {
 
     let site = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("ws://{}/actors/", site.local_addr().unwrap());
-    let pages = Pages::new(&node).login(async |request| Some(Login::new(request.uri().path().strip_prefix('/')?)));
+    let pages = Pages::new(&node)
+        .expose("usher")
+        .expose("Lobby")
+        .login(async |request| Some(Login::new(request.uri().path().strip_prefix('/')?)));
     tokio::spawn(axum::serve(site, Router::new().nest_service("/actors", pages)).into_future());
     (node, url)
 }

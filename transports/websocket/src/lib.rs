@@ -9,6 +9,8 @@
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+#[cfg(feature = "pages")]
+mod exposed;
 mod halves;
 #[cfg(feature = "pages")]
 mod login;

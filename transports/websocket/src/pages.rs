@@ -26,6 +26,7 @@ use tokio_tungstenite::{
 };
 
 use crate::{
+    exposed::{Exposed, ListOfNames, NothingExposed},
     halves::{MESSAGE_LENGTH, split},
     login::Login,
     origin::Origins,
@@ -36,7 +37,14 @@ use crate::{
 
 /// A service for axum that accepts the WebSockets of nodes in web pages, as [guests](actor_node::NodeBuilder::guests).
 ///
+/// Visitors reach only the actors that you list with [`expose`](Self::expose), and those whose references they are given. Without a
+/// list, this is no service, and the program does not compile.
+///
 /// Pages need neither the node's shared secret nor the name of its cluster. They have the limits of [`Accept::as_guest`](actor_node::Accept::as_guest).
+///
+/// Behind a load balancer, let each page stay with one server. If a page reconnects and reaches another server twice in a row, it assumes
+/// that its own has restarted. Its services then move to the other server, and its other references fail with `NodeReplaced`. After a long
+/// outage, Firefox waits some seconds before it dials.
 ///
 /// The calls of a page without a [login](Self::login) fail with `Unauthorized`. A page of another [origin](Self::origin) gets the status
 /// 403, which browsers hide, so this service logs the reason. Needs the feature `pages`.
@@ -49,7 +57,7 @@ use crate::{
 /// # use transport_websocket::{Login, Pages};
 /// # async fn user_of(_: &HeaderMap) -> Option<String> { None }
 /// async fn serve(node: &Node, listener: TcpListener) -> std::io::Result<()> {
-///     let pages = Pages::new(node).origin("https://shop.example").login(async |request| {
+///     let pages = Pages::new(node).expose("room").origin("https://shop.example").login(async |request| {
 ///         let user = user_of(request.headers()).await?;
 ///         Some(Login::new(user))
 ///     });
@@ -62,19 +70,40 @@ use crate::{
 /// ```
 #[doc(alias("browser", "wasm"))]
 #[derive(Clone)]
-pub struct Pages {
+pub struct Pages<Names = Exposed> {
     node: Node,
+    names: Names,
     origins: Origins,
     login: Option<Arc<FindLogin>>,
     /// Limits how often refusals are logged.
     lines: Arc<LogLimit>,
 }
 
-impl Pages {
+impl Pages<NothingExposed> {
     /// Serves pages on this node, which need not listen.
     #[must_use]
     pub fn new(node: &Node) -> Self {
-        Self { node: node.clone(), origins: Origins::default(), login: None, lines: Arc::default() }
+        Self {
+            node: node.clone(),
+            names: NothingExposed,
+            origins: Origins::default(),
+            login: None,
+            lines: Arc::default(),
+        }
+    }
+}
+
+impl<Names: Into<Exposed>> Pages<Names> {
+    /// Lets visitors reach the actor that is [registered](Node::register) under this name, now or later. Call it once for each name.
+    ///
+    /// To a visitor, other names do not exist. A type of entities that is open to guests needs its name here, too.
+    ///
+    /// A page has one connection to a node. So if a node has several `Pages`, a page reaches the names of the one that it has
+    /// dialed first.
+    #[must_use]
+    pub fn expose(self, name: impl Into<String>) -> Pages {
+        let Self { node, names, origins, login, lines } = self;
+        Pages { node, names: names.into().and(name.into()), origins, login, lines }
     }
 
     /// Accepts pages of this origin, such as `https://shop.example`. Can be called several times.
@@ -161,7 +190,9 @@ impl Pages {
         }));
         self
     }
+}
 
+impl<Names: ListOfNames> Pages<Names> {
     /// Answers a handshake, and serves its socket in the background.
     fn serve(&self, mut request: Request, remote: &str) -> Result<Response, (StatusCode, String)> {
         let response = answer(&request);
@@ -179,6 +210,7 @@ impl Pages {
         // The hook runs again, and only a request without its body can be cloned.
         let login = self.login.clone().map(|find| PageLogin::new(find, request.map(drop)));
         let node = self.node.clone();
+        let names = self.names.names();
         let remote = remote.to_owned();
         tokio::spawn(async move {
             let Ok(stream) = upgrade.await else { return };
@@ -188,7 +220,7 @@ impl Pages {
                 config().read_buffer_size(4096).write_buffer_size(0).max_message_size(length).max_frame_size(length);
             let stream: Box<dyn Stream> = Box::new(TokioIo::new(stream));
             let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
-            let accept = node.accept(CARRIES.established(remote, split(socket), Proven::default())).as_page();
+            let accept = node.accept(CARRIES.established(remote, split(socket), Proven::default())).as_page(names);
             // A connection must not keep the node open.
             drop(node);
             match login {
@@ -225,7 +257,7 @@ fn answer(request: &Request) -> Option<Response> {
     create_response_with_body(request, Body::empty).ok()
 }
 
-impl tower::Service<Request> for Pages {
+impl<Names: ListOfNames> tower::Service<Request> for Pages<Names> {
     type Response = Response;
     type Error = Infallible;
     type Future = Ready<Result<Response, Infallible>>;
@@ -246,8 +278,8 @@ impl tower::Service<Request> for Pages {
     }
 }
 
-impl fmt::Debug for Pages {
+impl<Names: fmt::Debug> fmt::Debug for Pages<Names> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pages").field("origins", &self.origins).finish_non_exhaustive()
+        f.debug_struct("Pages").field("names", &self.names).field("origins", &self.origins).finish_non_exhaustive()
     }
 }

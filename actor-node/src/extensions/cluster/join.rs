@@ -142,7 +142,7 @@ impl ClusterState {
 pub(super) async fn check_contact(link: &Arc<PeerLink>) -> Result<(), SystemError> {
     check_member(link)?;
     match GOSSIP.ask(link, &()).await {
-        Err(refusal @ SystemError::Unauthorized { .. }) => Err(refusal),
+        Err(refusal @ (SystemError::Unauthorized { .. } | SystemError::Service { .. })) => Err(refusal),
         // The membership deals with a contact that is slow or gone.
         _ => Ok(()),
     }

@@ -61,7 +61,7 @@ pub(crate) fn look_up_entity(link: &Arc<PeerLink>, sought: Sought, reply: Respon
 /// until the messages that this node has passed on to the entity have arrived.
 async fn find_entity(link: &PeerLink, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
     let inner = &link.inner;
-    Entities::of(inner).check_access(link, id.kind())?;
+    Entities::of(inner).check_access(link, id)?;
     let host = Entities::of(inner).host(id.kind());
     match (owner_of(inner, id).unwrap_or(inner.id), host) {
         (owner, Some(host)) if owner == inner.id => {

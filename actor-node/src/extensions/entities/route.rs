@@ -28,7 +28,7 @@ use crate::{
     },
     message::passing::Passed,
     node::{
-        Inner, Node,
+        Inner, Node, PeerLink,
         extension::{Extension, Killing, Route},
     },
 };
@@ -111,8 +111,8 @@ impl Route for Entities {
         self.id_of(id.node()).is_some_and(is_hosted)
     }
 
-    fn is_open_to_guests(&self, id: &ActorId) -> bool {
-        self.id_of(id.node()).is_some_and(|entity| self.is_open(entity.kind()))
+    fn is_open_to(&self, guest: &PeerLink, id: &ActorId) -> bool {
+        self.id_of(id.node()).is_some_and(|entity| self.is_open(entity.kind()) && guest.may_name(entity.kind()))
     }
 
     /// Mixes the user into the caller's id, so that no other user can reach the stored result by choosing the same id.

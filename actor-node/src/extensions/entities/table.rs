@@ -71,16 +71,23 @@ impl Entities {
         self.hosts().iter().any(|hosted| hosted.guest_methods.is_some() && hosted.has_kind(kind))
     }
 
-    /// Checks that the peer may reach entities of this kind. A guest does not learn which other kinds there are.
-    pub(crate) fn check_access(&self, link: &PeerLink, kind: &str) -> Result<(), SystemError> {
-        if link.is_trusted() || self.is_open(kind) {
+    /// Checks that the peer may reach this entity. A guest does not learn which other kinds there are.
+    pub(crate) fn check_access(&self, link: &PeerLink, id: &EntityId) -> Result<(), SystemError> {
+        let kind = id.kind();
+        let is_exposed = link.may_name(kind) || link.inner.lent.get(link.key(), &id.actor_id()).is_some();
+        if link.is_trusted() || (is_exposed && self.is_open(kind)) {
             return Ok(());
         }
         let node = link.inner.id;
-        let why = format!(
-            "entities `{kind}` are not open to guests: on node {node}, use `Entities::open_to_guests`, or accept this \
-             peer in `NodeBuilder::trust`"
-        );
+        let why = if is_exposed {
+            format!(
+                "entities `{kind}` are not open to guests: on node {node}, use `Entities::open_to_guests`, or accept this \
+                 peer in `NodeBuilder::trust`; {}",
+                link.proven_names()
+            )
+        } else {
+            format!("entities `{kind}` are not open to the visitors of node {node} (see `Pages::expose`)")
+        };
         Err(forms::forbidden(&why))
     }
 

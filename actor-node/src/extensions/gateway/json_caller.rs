@@ -136,7 +136,7 @@ fn not_json(method: &MethodInfo) -> SystemError {
 
 /// Reads a result, and begins to read its streams.
 fn read_value(link: &PeerLink, mut body: Bytes) -> Option<Encoded> {
-    link.decode(&mut body, |rest| {
+    link.decode(&mut body, None, |rest| {
         let value = take_value(rest)?;
         let count = if rest.is_empty() { 0 } else { list_length(rest)? };
         if count > link.inner.limits.streams_max as usize {

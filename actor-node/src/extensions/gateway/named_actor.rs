@@ -48,6 +48,12 @@ enum Target {
     Reference(AnyRef<Node>),
 }
 
+/// Returns `true` if a node has the hook `admit` or `authorize`. Neither sees the calls of a [`NamedActor`].
+#[must_use]
+pub fn has_hooks(node: &Node) -> bool {
+    node.inner.admit.is_some() || node.inner.authorize.is_some()
+}
+
 impl Node {
     /// Returns the names under which actors of this node are registered, in alphabetical order.
     #[must_use]
@@ -106,6 +112,7 @@ impl NamedActor {
     #[must_use]
     pub fn exposed_as(mut self, name: &str) -> Self {
         if self.has_interceptors() {
+            self.inner.keep_name(&self.id, name);
             self.exposed_as = Some(name.into());
         }
         self
@@ -128,7 +135,7 @@ impl NamedActor {
 
     /// Calls a method with encoded arguments. The call begins at once. Dropping the future cancels it.
     ///
-    /// It passes the node's [interceptors](crate::NodeBuilder::intercept), without a credential. Errors inside its encoded
+    /// It passes the node's [interceptors](crate::NodeBuilder::intercept), without a credential, but not the hooks `admit` and `authorize`. Errors inside its encoded
     /// results leave out what a guest may not see, such as the addresses of backends.
     pub fn call(
         &self,

@@ -36,7 +36,8 @@ pub(super) fn operations() -> Vec<Handler> {
 /// it shuts down.
 fn look_up(link: &Arc<PeerLink>, (name, methods, sends_messages): SoughtService, reply: Responder<u64>) {
     let inner = &link.inner;
-    let number = find(inner, &name, &methods).map(|_| inner.kept.name_number(&name, || inner.actors.mint()));
+    let found = link.check_name(&name).and_then(|()| find(inner, &name, &methods));
+    let number = found.map(|_| inner.kept.name_number(&name, || inner.actors.mint()));
     if sends_messages && number.is_ok() {
         link.make_promise();
     }
@@ -50,7 +51,8 @@ pub(super) fn find(inner: &Inner, name: &str, methods: &[u64]) -> Result<ActorId
 
 /// Serves `LEAVE_SERVICE`.
 fn leave(link: &Arc<PeerLink>, number: u64, reply: Responder<()>) {
-    let Some(actor) = link.inner.kept.by_name_number(number) else { return reply.send(Ok(())) };
+    let actor = link.inner.kept.by_name_number(number).filter(|_| link.may_reach(number));
+    let Some(actor) = actor else { return reply.send(Ok(())) };
     if link.inner.stage() == NodeStage::Running {
         drop(actor);
         return reply.send(Ok(()));

@@ -181,7 +181,9 @@ impl ReservedName {
     }
 
     pub(crate) fn register(self, id: &ActorId, actor: &AnyLocal<Node>) -> Result<(), SystemError> {
-        self.inner.kept.redeem(&self.name, *id, actor)
+        self.inner.kept.redeem(&self.name, *id, actor)?;
+        self.inner.keep_name(id, &self.name);
+        Ok(())
     }
 }
 

@@ -94,7 +94,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     node.register("room", &node.spawn(Lobby::default()))?;
     let site = Site { node: node.clone(), sessions: Arc::default() };
     let accounts = Router::new().route("/login", post(log_in)).route("/logout", post(log_out)).with_state(site.clone());
-    let pages = Pages::new(&node).login(async move |request| site.user_of(request.headers()).map(Login::new));
+    let pages =
+        Pages::new(&node).expose("room").login(async move |request| site.user_of(request.headers()).map(Login::new));
     let app = files.merge(accounts).route("/", get(Html(include_str!("index.html")))).nest_service("/actors", pages);
 
     let listener = TcpListener::bind(env::args().nth(1).as_deref().unwrap_or("127.0.0.1:8080")).await?;

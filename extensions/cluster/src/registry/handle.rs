@@ -336,7 +336,9 @@ impl Registry {
                 }));
             }
             Ok(())
-        })
+        })?;
+        actor_node::__private::keep_name(&self.node, &id, key);
+        Ok(())
     }
 }
 

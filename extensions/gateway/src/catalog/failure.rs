@@ -122,7 +122,8 @@ impl Failure {
         // The gateway's own shutdown keeps its status, whatever the application would choose.
         let is_ours = *error == SystemError::ShuttingDown;
         // The stream's source has passed on the error of a call of its own. A retry or a new token of the client would not help.
-        let is_passed_on = matches!(error, SystemError::Connect { .. }) || grpc(error.code()) == Code::Unauthenticated;
+        let is_refused = grpc(error.code()) == Code::Unauthenticated && *error != forms::logged_out();
+        let is_passed_on = is_refused || matches!(error, SystemError::Connect { .. });
         let failure = if is_passed_on {
             Self::new(Code::Internal, text_for_stranger(error)).with_outcome(Outcome::Executed)
         } else {

@@ -170,10 +170,12 @@ impl Catalog {
             }
         };
         let may_call = |info| self.settings.access.allows(client, &service.name, info);
-        if let Some(method) = service.methods.iter().find(|method| method.rpc == rpc && may_call(method.info)) {
-            return Ok(Target { actor, method: method.clone(), service: service.clone() });
+        for method in service.methods.iter().filter(|method| method.rpc == rpc) {
+            if may_call(method.info)? {
+                return Ok(Target { actor, method: method.clone(), service: service.clone() });
+            }
         }
-        let refused = service.refused.iter().find(|(info, name, _)| name == rpc && may_call(info));
+        let refused = service.refused.iter().find(|(info, name, _)| name == rpc && may_call(info).unwrap_or(false));
         match refused {
             Some((.., why)) => Err(Failure::new(Code::Unimplemented, format_args!("gRPC cannot call `{rpc}`: {why}"))),
             None => Err(unknown()),
@@ -247,7 +249,7 @@ impl Catalog {
     /// Returns a service with the methods that the client may call, if there are any.
     fn visible(&self, client: &Client, full_name: &str, name: &str) -> Option<Arc<Service>> {
         let service = self.describe(full_name, name, &self.grpc_actor(name)?).ok()?;
-        let may_call = |method: &Method| self.settings.access.allows(client, name, method.info);
+        let may_call = |method: &Method| self.settings.access.allows(client, name, method.info).unwrap_or(false);
         let service = if service.methods.iter().all(|method| may_call(method)) {
             service
         } else {

@@ -34,7 +34,7 @@ pub(crate) const KEY_IGNORED: (&str, &str) = ("idempotency-status", "ignored");
 pub(crate) struct Options {
     scope: CallScope,
     pub(crate) address: SocketAddr,
-    /// A copy of the passed headers and the hook's metadata in `scope`. It decides who may share a live value.
+    /// A copy of the passed headers and the hook's metadata in `scope`. The reads of a live value carry only this.
     metadata: Vec<(String, String)>,
     /// What the client has asked for.
     timeout: Option<Duration>,
@@ -270,33 +270,37 @@ impl Options {
         self.has_values = passed.has_values;
     }
 
-    /// Returns the options for a call whose result many subscribers share, and a key. Requests with equal keys may
-    /// share.
+    /// Returns the options for the reads of a live value, the subscriber's scope for them, and a key. Requests with equal
+    /// keys may share their reads.
     ///
-    /// Unless the method `is_personal`, it learns nothing of the client.
+    /// Unless the method `is_personal`, it does not learn the client's address.
     #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values are shared"))]
-    pub(crate) fn for_sharing(mut self, shared: &Shared, is_personal: bool) -> Result<(Self, String), Failure> {
+    pub(crate) fn for_sharing(
+        mut self,
+        shared: &Shared,
+        is_personal: bool,
+    ) -> Result<(Self, CallScope, String), Failure> {
         // Attached values cannot be compared. So the subscription keeps its own scope, and shares nothing.
         if is_personal && self.has_values {
             let key = format!("alone {}", shared.node.mint_call_id());
-            return Ok((Self { is_live: true, timeout: None, trace: None, ..self }, key));
+            let caller = self.scope.clone();
+            return Ok((Self { is_live: true, timeout: None, trace: None, ..self }, caller, key));
         }
         if !is_personal {
-            self.metadata.clear();
             self.address.set_ip(std::net::Ipv4Addr::UNSPECIFIED.into());
         }
         self.address.set_port(0);
-        self.metadata.sort();
-        let mut options = Self {
+        let options = Self {
             style: self.style,
             is_live: true,
             timeout_of_method: self.timeout_of_method,
             ..Self::new(shared, &Client::new(shared.node.id(), self.address))
         };
+        let mut caller = options.scope.clone();
         for (key, value) in &self.metadata {
-            options.set_metadata(key, value)?;
+            caller = caller.and_metadata(key, value).map_err(invalid)?;
         }
-        Ok((options, format!("{} {:?}", self.address, self.metadata)))
+        Ok((options, caller, self.address.to_string()))
     }
 
     /// Returns the time for the call: what the client has asked for, or the default, but at most the node's limit.

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use actor_core::{__json::stable_hash, BoxFuture, CallError, Code, Place};
+use actor_core::{__json::stable_hash, BoxFuture, CallError, CallScope, Code, Header, Place};
 use actor_node::{
-    __private::{LiveRequest, LiveValue},
+    __private::{LiveReads, LiveSubscription, LiveValue, Subscriber},
     Encoded, NamedActor,
 };
 use actor_wire::now;
@@ -36,7 +36,7 @@ pub(crate) async fn subscribe(
     let entity = actor.id();
     let mut timeout = options.timeout(shared);
     let mut observer = None;
-    // The subscription passes the interceptors, and not its reads, which many clients share.
+    // The subscription passes the interceptors of this node, and not its reads, which many clients share.
     if actor.has_interceptors() {
         let letting_in = actor.let_in(endpoint.info, arguments.len(), options.to_call(shared), options.token());
         let passed = letting_in.await.map_err(|error| Failure::of_system(&error))?;
@@ -47,29 +47,24 @@ pub(crate) async fn subscribe(
         timeout = passed.header.end().saturating_duration_since(now());
         observer = Some(passed.observer);
     }
-    let user = options.user().map(Into::into);
-    let (options, asker) = options.for_sharing(shared, LiveRequest::is_personal(endpoint.info))?;
+    let (options, caller, client) = options.for_sharing(shared, Subscriber::is_personal(endpoint.info))?;
+    let header = Header { parent: Some(caller), ..Header::default() };
+    let subscriber = Subscriber { entity, method: endpoint.info, header };
     // Subscriptions with equal keys share their events: the same gateway, style, client and arguments.
-    let form = format!("{:p} {} {asker}\n", Arc::as_ptr(shared), options.style.is_marked);
-    let request = LiveRequest {
-        entity,
-        method: endpoint.info,
-        key: [form.as_bytes(), &arguments].concat(),
-        user,
-        timeout,
-        intercepted: None,
-    };
+    let form = format!("{:p} {} {client}\n", Arc::as_ptr(shared), options.style.is_marked);
+    let key = [form.as_bytes(), &arguments].concat();
     let query = Arc::new(LiveQuery { shared: shared.clone(), endpoint: endpoint.clone(), arguments, options });
     let by_id = entities.by_id;
     let node = shared.node.clone();
-    let evaluate = move |place: &Place<_>| -> BoxFuture<'static, _> {
+    let evaluate = move |place: &Place<_>, caller| -> BoxFuture<'static, _> {
         let actor = match place {
             Place::Here(local) => node.local_actor(entity, local.clone()),
             Place::There(id) => node.referenced(&by_id(&node, *id)),
         };
-        Box::pin(query.clone().evaluate(actor))
+        Box::pin(query.clone().evaluate(actor, caller))
     };
-    let subscribed = shared.node.subscribe_live(request, Box::new(evaluate)).await;
+    let reads = LiveReads { key, evaluate: Box::new(evaluate) };
+    let subscribed = LiveSubscription::begin(&shared.node, subscriber, reads, timeout).await;
     match (observer, &subscribed) {
         (Some(observer), Ok((first, _))) => observer.replied(code_of(first)),
         (Some(observer), Err(error)) => observer.failed(error),
@@ -118,13 +113,19 @@ struct LiveQuery {
 
 impl LiveQuery {
     /// Calls the method, and makes the event for its result or its own error. An error of the system has no event.
-    async fn evaluate(self: Arc<Self>, actor: NamedActor) -> Result<LiveValue, actor_core::SystemError> {
+    async fn evaluate(
+        self: Arc<Self>,
+        actor: NamedActor,
+        caller: Option<CallScope>,
+    ) -> Result<LiveValue, actor_core::SystemError> {
         let Self { shared, endpoint, arguments, options } = &*self;
         let arguments = Encoded::new(arguments.clone(), Vec::new());
         let encoding = Encoding::Json;
         let style = options.style;
         let layout = &endpoint.value;
-        let printed = match try_call(shared, &actor, endpoint.info, arguments, encoding, options).await {
+        let mut call = options.to_call(shared);
+        call.parent = caller.or(call.parent);
+        let printed = match try_call(shared, &actor, endpoint.info, arguments, encoding, call).await {
             Ok(result) => match layout.print(&result.body, style) {
                 Ok(json) => {
                     // The id must not depend on the order of hash maps and sets, so that equal values get equal ids.

@@ -158,9 +158,10 @@ fn endpoint(
     (name, actor): (&str, &NamedActor),
     method: &str,
 ) -> Result<Arc<Endpoint>, Failure> {
-    let endpoint = shared.endpoints.find(&shared.node, actor, name, method);
-    let endpoint = endpoint.filter(|found| shared.settings.access.allows(client, name, found.info));
-    let endpoint = endpoint.ok_or_else(|| unknown_or_generic(shared, client, (name, actor), method))?;
+    let endpoint = match shared.endpoints.find(&shared.node, actor, name, method) {
+        Some(found) if shared.settings.access.allows(client, name, found.info)? => found,
+        _ => return Err(unknown_or_generic(shared, client, (name, actor), method)),
+    };
     match endpoint.refusal {
         Some(why) => Err(Failure::new(Code::Unimplemented, format!("other languages cannot call `{method}`: {why}"))),
         None => Ok(endpoint),
@@ -170,9 +171,10 @@ fn endpoint(
 /// Returns the failure for a method that was not found. For a generic one, it names the instances that the client may call.
 fn unknown_or_generic(shared: &Shared, client: &Client, (name, actor): (&str, &NamedActor), method: &str) -> Failure {
     let (generic, _) = method.split_once('<').unwrap_or((method, ""));
+    let may_call = |info| shared.settings.access.allows(client, name, info).unwrap_or(false);
     let mut instances = Vec::new();
     for (info, _) in actor.methods() {
-        if info.method() == generic && is_instance(info) && shared.settings.access.allows(client, name, info) {
+        if info.method() == generic && is_instance(info) && may_call(info) {
             instances.push(info.method_with_types());
         }
     }

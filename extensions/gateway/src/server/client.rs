@@ -120,6 +120,11 @@ impl Access {
         are_all_blank || self.tokens.iter().any(|token| token.is_empty())
     }
 
+    /// Returns `true` if a token or a function of the program decides who may call.
+    pub(crate) fn is_guarded(&self) -> bool {
+        self.has_hook || !self.tokens.is_empty() || self.authorize.is_some()
+    }
+
     /// Checks the client's token.
     pub(crate) fn authenticate(&self, client: &Client) -> Result<(), Failure> {
         // A token in a query may still have the line break of its file.
@@ -137,13 +142,13 @@ impl Access {
     }
 
     /// Returns `true` if the client may call the method. If it may not, it does not learn of the method either.
-    pub(crate) fn allows(&self, client: &Client, actor: &str, method: &MethodInfo) -> bool {
+    pub(crate) fn allows(&self, client: &Client, actor: &str, method: &MethodInfo) -> Result<bool, Failure> {
         if self.methods.get(actor).is_some_and(|listed| !listed.contains(method.method())) {
-            return false;
+            return Ok(false);
         }
-        let Some(authorize) = &self.authorize else { return true };
-        // A function that panics refuses the call.
-        catch_panic(|| authorize(client, actor, method)).unwrap_or(false)
+        let Some(authorize) = &self.authorize else { return Ok(true) };
+        catch_panic(|| authorize(client, actor, method))
+            .map_err(|_| Failure::new(Code::Internal, "the gateway's hook `authorize` has panicked"))
     }
 
     /// Refuses web pages of unknown sites. Otherwise any page could use a gateway on its reader's machine.

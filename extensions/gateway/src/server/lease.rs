@@ -13,7 +13,7 @@ use std::{
 };
 
 use actor_core::Outcome;
-use actor_node::snapshot::Counted;
+use actor_node::{__private::LogoutListener, snapshot::Counted};
 use actor_wire::lock;
 use axum::http::{StatusCode, header};
 use bytes::Bytes;
@@ -52,10 +52,10 @@ impl Leases {
         expires: Option<Instant>,
         counted: Counted,
     ) -> Result<Lease, Failure> {
-        let user = user.map_or_else(OnceLock::new, |user| OnceLock::from((self.clone(), Arc::from(user))));
+        let user = user.map(|user| (self.clone(), Arc::from(user)));
         let state = LeaseState { counted: Some(counted), ..LeaseState::default() };
-        let shared = Arc::new(SharedLease { user, state: Mutex::new(state) });
-        if let Some((_, user)) = shared.user.get() {
+        let shared = Arc::new(SharedLease { user, later_user: OnceLock::new(), state: Mutex::new(state) });
+        if let Some((_, user)) = &shared.user {
             let mut open = lock(&self.open);
             if open.get(user).map_or(0, HashMap::len) >= limit {
                 let why = format!("the user has {limit} open streams already (see `Gateway::streams_per_user_max`)");
@@ -68,12 +68,11 @@ impl Leases {
         if self.has_missed_logout(&lease) { Err(logged_out()) } else { Ok(lease) }
     }
 
-    /// Lists a lease under the user that an interceptor has named, unless the hook has named one. Ends it if that
-    /// user has logged out meanwhile.
+    /// Also lists a lease under the user that an interceptor has named. Ends it if that user has logged out meanwhile.
     pub(crate) fn assign(self: &Arc<Self>, lease: &Lease, user: &str) {
         let user = Arc::<str>::from(user);
         let shared = &lease.shared;
-        if shared.user.set((self.clone(), user.clone())).is_ok() {
+        if shared.later_user.set((self.clone(), user.clone())).is_ok() {
             lock(&self.open).entry(user).or_default().insert(shared.address(), Arc::downgrade(shared));
             if self.has_missed_logout(lease) {
                 drop(shared.end(logged_out()));
@@ -95,7 +94,13 @@ impl Leases {
     ///
     /// The lease has to be listed first. `end` notes a logout before it looks at the list, so one of the two sees the other.
     fn has_missed_logout(&self, lease: &Lease) -> bool {
-        lease.shared.user.get().is_some_and(|(_, user)| self.sockets.has_logged_out(user, lease.begun))
+        lease.shared.users().any(|(_, user)| self.sockets.has_logged_out(user, lease.begun))
+    }
+}
+
+impl LogoutListener for Leases {
+    fn end_streams(&self, user: &str) -> usize {
+        self.end(user)
     }
 }
 
@@ -117,8 +122,10 @@ pub(crate) struct Lease {
 
 /// The part of a lease that its stream shares with the keeper's task and with `Leases`, so that either can end it.
 struct SharedLease {
-    /// The table that lists this lease, and the user under which it does. Empty if the request has no user.
-    user: OnceLock<(Arc<Leases>, Arc<str>)>,
+    /// The table that lists this lease, and the user under which it does. `None` if the hook has named none.
+    user: Option<ListedUser>,
+    /// The user that an interceptor has named.
+    later_user: OnceLock<ListedUser>,
     state: Mutex<LeaseState>,
 }
 
@@ -135,6 +142,7 @@ struct LeaseState {
     counted: Option<Counted>,
 }
 
+type ListedUser = (Arc<Leases>, Arc<str>);
 type HeldStream = (SentItems, OwnedSemaphorePermit);
 
 impl Lease {
@@ -210,7 +218,7 @@ impl SharedLease {
     /// Ends the lease. After a 401, the stream is kept unread for `RENEWAL_TIME`, so that its user stays in
     /// `ctx.present()` while the client renews its token.
     fn lapse(&self, failure: Failure) {
-        let may_return = self.user.get().is_some() && failure.status() == StatusCode::UNAUTHORIZED;
+        let may_return = self.users().next().is_some() && failure.status() == StatusCode::UNAUTHORIZED;
         let items = self.end(failure);
         if may_return && let Some(items) = items {
             tokio::spawn(async move {
@@ -238,13 +246,18 @@ impl SharedLease {
 
     /// Removes the lease from those of its user, so that it no longer counts against their limit.
     fn unlist(&self) {
-        let Some((leases, user)) = self.user.get() else { return };
-        let mut open = lock(&leases.open);
-        let Some(user_leases) = open.get_mut(user) else { return };
-        let was_listed = user_leases.remove(&self.address()).is_some();
-        if was_listed && user_leases.is_empty() {
-            open.remove(user);
+        for (leases, user) in self.users() {
+            let mut open = lock(&leases.open);
+            let Some(user_leases) = open.get_mut(user) else { continue };
+            let was_listed = user_leases.remove(&self.address()).is_some();
+            if was_listed && user_leases.is_empty() {
+                open.remove(user);
+            }
         }
+    }
+
+    fn users(&self) -> impl Iterator<Item = &ListedUser> {
+        self.user.iter().chain(self.later_user.get())
     }
 
     fn address(&self) -> usize {

@@ -4,7 +4,7 @@ use std::{any::Any, net::SocketAddr, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, ActorSystem as _, LogLimit, SystemError, catch_panic};
 use actor_node::{
-    __private::{ErrorJudge, NameSource},
+    __private::{ErrorJudge, NameSource, listen_for_logouts},
     snapshot::GatewayCounters,
 };
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
@@ -73,6 +73,7 @@ impl Shared {
             streams,
         });
         shared.node.add_names(Arc::<Self>::downgrade(&shared));
+        listen_for_logouts(&shared.node, Arc::<Leases>::downgrade(&shared.leases));
         shared
     }
 

@@ -12,6 +12,7 @@ mod clients;
 mod codes;
 mod entities;
 mod grpc;
+mod guards;
 mod incoming;
 mod json;
 #[cfg(unix)]

@@ -66,11 +66,11 @@ impl Site {
         let app = CHECKS
             .clone()
             .route("/", get(Html("<!doctype html>")))
-            .nest_service("/actors", Pages::new(&node).origin(format!("http://{host}")));
-        let app = app.nest_service("/foreign", Pages::new(&node).origin("https://shop.example"));
+            .nest_service("/actors", Pages::new(&node).expose("mirror").origin(format!("http://{host}")));
+        let app = app.nest_service("/foreign", Pages::new(&node).expose("mirror").origin("https://shop.example"));
         let logins = Arc::new(AtomicUsize::new(0));
         let counter = logins.clone();
-        let members = Pages::new(&node).login(async move |request| {
+        let members = Pages::new(&node).expose("mirror").login(async move |request| {
             counter.fetch_add(1, Ordering::Relaxed);
             let cookie = request.headers().get(COOKIE)?.to_str().ok()?;
             cookie.strip_prefix("user=").map(Login::new)

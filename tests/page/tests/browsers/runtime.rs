@@ -46,7 +46,7 @@ impl Restartable {
         let server = Self { host, node: node.clone(), sockets: sockets.clone() };
         let accept = move |request: Request| {
             sockets.fetch_add(1, Relaxed);
-            Pages::new(&node.lock().unwrap()).call(request)
+            Pages::new(&node.lock().unwrap()).expose("mirror").call(request)
         };
         let app = CHECKS.clone().route("/", get(Html("<!doctype html>"))).route("/actors", any(accept));
         tokio::spawn(axum::serve(listener, app).into_future());

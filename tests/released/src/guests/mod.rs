@@ -17,6 +17,8 @@ use distributed_actor::{
 use serde::{Deserialize, Serialize};
 use tokio::{net::TcpListener, sync::Barrier};
 
+#[allow(unused_imports, reason = "only the last release needs it")]
+use crate::exposing::Expose as _;
 use crate::{
     PATIENCE,
     wire::{Named, Peer},
@@ -136,7 +138,7 @@ pub async fn serve() -> (Node, String) {
     let site = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addresses = format!("{} {} {}", node.address(), lines.local_addr().unwrap(), site.local_addr().unwrap());
     tokio::spawn(accept_lines(node.clone(), lines));
-    let pages = Pages::new(&node).login(async |request| {
+    let pages = Pages::new(&node).expose("lobby").expose("Seat").login(async |request| {
         let user = request.uri().path().strip_prefix("/user/")?;
         Some(Login::new(user).with(User(user.into())))
     });

@@ -11,6 +11,8 @@ use tokio::{
     net::TcpListener,
 };
 
+#[allow(unused_imports, reason = "only the last release needs it")]
+use crate::exposing::Expose as _;
 use crate::{PATIENCE, rooms::stored::CENTURY, wire::Peer};
 
 /// The value that a page's login attaches to its connection.
@@ -82,7 +84,7 @@ pub async fn serve() -> (Node, String) {
     let site = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addresses = format!("{} {}", lines.local_addr().unwrap(), site.local_addr().unwrap());
     tokio::spawn(accept_lines(node.clone(), lines));
-    let pages = Pages::new(&node).login(async |request| {
+    let pages = Pages::new(&node).expose("porter").expose("Wallet").login(async |request| {
         let user = request.uri().path().strip_prefix("/user/")?;
         Some(Login::new(user).with(Role("reader")))
     });

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, Header, MethodInfo, Outcome, Pauses, Place, SystemError};
+use actor_core::{ActorId, BoxFuture, MethodInfo, Outcome, Pauses, Place, SystemError};
 use actor_entity::Progress;
 use futures_util::{
     StreamExt as _,
@@ -24,7 +24,8 @@ use tokio::{
 
 use super::{
     serve::handler,
-    watch::{InterceptedWatch, Notice, OWN_USER, Opening, Update, open},
+    subscriber::Subscriber,
+    watch::{Notice, OWN_USER, Opening, Update, open},
 };
 use crate::{
     Streaming,
@@ -36,14 +37,16 @@ use crate::{
     node::{Inner, Node, extension::Extension},
     operations::operation::Handler,
     runtime::before,
+    server::admission::is_refusal,
     weak_table::WeakTable,
 };
 
 /// The maximum number of users in one update, which has to fit into a message.
 const USERS_TOGETHER: usize = 64;
-/// The feeds of a node. A feed's task ends with its last receiver.
+
+/// The feeds of a node, by their entities and the names in which they watch. A feed's task ends with its last receiver.
 #[derive(Default)]
-pub(crate) struct Feeds(WeakTable<ActorId, Feed>);
+pub(crate) struct Feeds(WeakTable<(ActorId, Option<String>), Feed>);
 
 impl Extension for Feeds {
     fn operations(&self) -> Vec<Handler> {
@@ -53,8 +56,8 @@ impl Extension for Feeds {
 
 /// The channels between the subscribers of one entity and the task that watches it.
 pub(super) struct Feed {
-    /// `false` for the feed of one subscription whose reference has interceptors.
-    is_shared: bool,
+    /// `false` if the feed watches in the name of a subscriber.
+    pub(super) is_shared: bool,
     wishes: Sender<Wishes>,
     pub(super) state: Receiver<FeedState>,
     /// A copy of `state` for tasks that commits must not wake. `Watching::publish` says when it notifies.
@@ -89,6 +92,8 @@ pub(super) struct FeedState {
     readers: Option<Arc<[String]>>,
     /// Why the last attempt to watch has failed.
     pub(super) error: Option<SystemError>,
+    /// The methods that this attempt has asked for, if the guards of the entity's node have refused it.
+    refused: Option<Arc<BTreeSet<u64>>>,
 }
 
 /// One subscriber's use of a feed.
@@ -99,21 +104,21 @@ pub(super) struct Visit {
 }
 
 impl Visit {
-    /// Joins the entity's feed, and asks for a check. Starts the feed if there is none, or if its task has ended.
-    ///
-    /// `intercepted` is the header of a subscription whose reference has interceptors. They may name any user, so it gets a feed
-    /// of its own.
-    pub(super) async fn begin(
-        inner: &Arc<Inner>,
-        entity: ActorId,
-        method: &'static MethodInfo,
-        intercepted: Option<Header>,
-    ) -> Result<Self, SystemError> {
-        let route = Entities::of(inner).known(&entity)?;
+    /// Joins the entity's shared feed. A subscriber whose reference has a credential or interceptors watches in its own name.
+    pub(super) fn begin(inner: &Arc<Inner>, subscriber: &Subscriber) -> Result<Self, SystemError> {
+        let watcher = if subscriber.has_options() { Some(subscriber) } else { None };
+        Self::join(inner, subscriber, watcher)
+    }
+
+    /// Joins a feed whose watch has the subscriber's metadata and credential.
+    pub(super) fn in_own_name(inner: &Arc<Inner>, subscriber: &Subscriber) -> Result<Self, SystemError> {
+        Self::join(inner, subscriber, Some(subscriber))
+    }
+
+    /// Joins the feed in the name of `watcher`, and asks for a check. Starts the feed if there is none, or if its task has ended.
+    fn join(inner: &Arc<Inner>, subscriber: &Subscriber, watcher: Option<&Subscriber>) -> Result<Self, SystemError> {
+        let route = Entities::of(inner).known(&subscriber.entity)?;
         let mut task = None;
-        let is_running = |feed: &Feed| feed.state.has_changed().is_ok();
-        let is_shared = intercepted.is_none();
-        let intercepted = intercepted.map(|header| InterceptedWatch { method, header });
         let make = || {
             let wishes = Sender::default();
             let (states, state) = channel(FeedState::default());
@@ -121,16 +126,21 @@ impl Visit {
             task = Some(Watching {
                 inner: inner.clone(),
                 route,
-                intercepted,
+                watcher: watcher.cloned(),
                 wishes: Sender::clone(&wishes),
                 states,
                 shifted,
             });
-            Feed { is_shared, wishes, state, shifts }
+            Feed { is_shared: watcher.is_none(), wishes, state, shifts }
         };
-        let feed =
-            if is_shared { Feeds::of(inner).0.get_usable_or_add(entity, is_running, make) } else { Arc::new(make()) };
-        feed.wishes.send_if_modified(|wishes| wishes.methods.insert(method.hash()));
+        // Interceptors may name any user.
+        let feed = if subscriber.has_interceptors() {
+            Arc::new(make())
+        } else {
+            let key = (subscriber.entity, watcher.map(Subscriber::name));
+            Feeds::of(inner).0.get_usable_or_add(key, Feed::is_running, make)
+        };
+        feed.wishes.send_if_modified(|wishes| wishes.methods.insert(subscriber.method.hash()));
         let check = feed.ask_check();
         if let Some(task) = task {
             inner
@@ -139,9 +149,70 @@ impl Visit {
         }
         Ok(Self { feed, check })
     }
+
+    /// Joins another feed, if the entity's node has refused this one without having seen the subscriber's name or method.
+    pub(super) fn after_refusal(
+        &self,
+        inner: &Arc<Inner>,
+        subscriber: &Subscriber,
+    ) -> Result<Option<Self>, SystemError> {
+        let FeedState { refused: Some(methods), error: Some(error), .. } = self.feed.state.borrow().clone() else {
+            return Ok(None);
+        };
+        if self.feed.is_shared && subscriber.may_overcome(&error) {
+            return Self::in_own_name(inner, subscriber).map(Some);
+        }
+        if methods.contains(&subscriber.method.hash()) {
+            return Ok(None);
+        }
+        let watcher = if self.feed.is_shared { None } else { Some(subscriber) };
+        Self::join(inner, subscriber, watcher).map(Some)
+    }
+
+    /// Makes a call where the entity is. Returns its result, and what was known of the entity before it.
+    ///
+    /// The call is repeated when the feed's session changes, as it does when the entity moves. It is also repeated after a
+    /// transient error, which is left in `last_error`.
+    pub(super) async fn call<T>(
+        &self,
+        last_error: &mut Option<Box<SystemError>>,
+        mut call: impl FnMut(&Place<Node>) -> BoxFuture<'static, Result<T, SystemError>>,
+    ) -> Result<(FeedState, T), SystemError> {
+        let mut states = self.feed.state.clone();
+        let mut shifts = self.feed.shifts.clone();
+        let mut pauses = Pauses::OF_CALLS;
+        loop {
+            let ready = states.wait_for(|state| state.checked >= self.check).await.map(|state| state.clone());
+            let mut state = ready.map_err(|_| states.borrow().end())?;
+            let Some(place) = state.place.take() else { continue };
+            let session = state.session;
+            let mut moved = pin!(async { drop(shifts.wait_for(|now| now.session != session).await) });
+            match before(moved.as_mut(), call(&place)).await {
+                Some(Err(error)) if is_transient(&error) => {
+                    let pause = pauses.take_after(Some(&error));
+                    *last_error = Some(Box::new(error));
+                    before(moved, sleep(pause)).await;
+                }
+                Some(result) => return Ok((state, result?)),
+                None => {}
+            }
+            if !self.feed.is_running() {
+                return Err(states.borrow().end());
+            }
+        }
+    }
 }
 
 impl Feed {
+    /// Returns `true` if all subscribers share the reads of this method, which are then made in no name.
+    pub(super) fn shares_reads_of(&self, method: &MethodInfo) -> bool {
+        self.is_shared && !Subscriber::is_personal(method)
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.state.has_changed().is_ok()
+    }
+
     /// Asks for a check, and returns its number. When it is done, the entity knows the users who have come before.
     pub(super) fn ask_check(&self) -> u64 {
         let mut check = 0;
@@ -210,7 +281,10 @@ impl FeedState {
 
     /// Returns why a feed has ended: its permanent error, or else `ShuttingDown`.
     pub(super) fn end(&self) -> SystemError {
-        self.error.clone().filter(|error| !is_transient(error)).unwrap_or(SystemError::ShuttingDown)
+        self.error
+            .clone()
+            .filter(|error| self.refused.is_some() || !is_transient(error))
+            .unwrap_or(SystemError::ShuttingDown)
     }
 
     /// Returns the error of a subscriber whose first result has not come in time.
@@ -225,11 +299,18 @@ pub(super) fn is_transient(error: &SystemError) -> bool {
     error.may_have_moved() || matches!(error, Cancelled | Deadline { .. } | Overloaded { .. } | Storage { .. })
 }
 
+/// Returns `true` if a watch or a query gives up at this error. One in no name does not wait for a rate limit, because its
+/// subscribers may have rates of their own.
+pub(super) fn is_final(error: &SystemError, is_in_no_name: bool) -> bool {
+    !is_transient(error) || (is_in_no_name && is_refusal(error))
+}
+
 /// The task of a feed.
 struct Watching {
     inner: Arc<Inner>,
     route: Arc<Whereabouts>,
-    intercepted: Option<InterceptedWatch>,
+    /// The subscriber in whose name the entity is watched.
+    watcher: Option<Subscriber>,
     wishes: Sender<Wishes>,
     states: Sender<FeedState>,
     shifted: Sender<FeedState>,
@@ -243,17 +324,21 @@ impl Watching {
         let opening: Opening = Arc::new(move || begin_attempt(&wishes, heartbeat));
         let mut pauses = Pauses::OF_CALLS;
         loop {
-            let error = match open(&self.inner, &self.route, opening.clone(), self.intercepted.as_ref()).await {
+            let methods = self.wishes.borrow().methods.clone();
+            let error = match open(&self.inner, &self.route, opening.clone(), self.watcher.as_ref()).await {
                 Ok((place, notices)) => self.read(place, notices).await.err(),
                 Err(error) => Some(error),
             };
             let session = self.states.borrow().session + 1;
             let has_worked = self.states.borrow().place.is_some();
-            // A stream that was open ends with many kinds of errors, and the next attempt shows whether they last.
-            let error = if has_worked { None } else { error };
-            let is_over = error.as_ref().is_some_and(|error| !is_transient(error));
+            // A stream that was open ends with many kinds of errors. Except after a logout, the next attempt shows whether they last.
+            let is_logout = matches!(error, Some(SystemError::Unauthorized { .. }));
+            let error = if has_worked && !is_logout { None } else { error };
+            let is_over = error.as_ref().is_some_and(|error| is_final(error, self.watcher.is_none()));
+            let is_refused = is_over && !has_worked && error.as_ref().is_some_and(is_refusal);
+            let refused = if is_refused { Some(Arc::new(methods)) } else { None };
             let pause = pauses.take_after(error.as_ref());
-            self.publish(FeedState { session, error, ..FeedState::default() });
+            self.publish(FeedState { session, error, refused, ..FeedState::default() });
             if is_over {
                 return;
             }
@@ -277,7 +362,7 @@ impl Watching {
                     if checked > 0 {
                         let place = Some(place.clone());
                         let readers = readers.map(Into::into);
-                        self.publish(FeedState { session, place, progress, checked, readers, error: None });
+                        self.publish(FeedState { session, place, progress, checked, readers, ..FeedState::default() });
                     }
                 }
                 Either::Right((changed, _)) => {

@@ -3,21 +3,19 @@
 use std::{any::TypeId, collections::VecDeque, pin::pin, sync::Arc};
 
 use actor_core::{
-    BoxFuture, CallError, CallResult, Callable, Followed, Method, Never, Pauses, Postcard, Query, Reply, SystemError,
-    ThrownOf,
+    BoxFuture, CallError, CallResult, Callable, Followed, Method, Never, Pauses, Place, Postcard, Query, Reply,
+    SystemError, ThrownOf,
 };
 use actor_entity::{Cursor, Follower, UNLOADED};
-use actor_wire::forms::{self, USER};
+use actor_wire::forms;
 use futures_util::{FutureExt as _, stream};
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::{
-    sync::watch::Receiver,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
 use super::{
-    audience::Audience,
+    audience::{Audience, Seat},
     feed::{FeedState, Visit, is_transient},
+    subscriber::Subscriber,
 };
 use crate::{Streaming, node::Node, runtime::before};
 
@@ -48,40 +46,35 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
         A: Callable<System = Node> + ?Sized + 'static,
     {
         Box::pin(async move {
-            let user = query.metadata().find(|(key, _)| *key == USER).map(|(_, value)| Arc::from(value));
-            let inner = query.system().inner.clone();
-            let entity = *query.actor();
-            let method = query.method();
-            let visit = Visit::begin(&inner, entity, method, query.intercepted_header()).await?;
+            let subscriber = Subscriber { entity: *query.actor(), method: query.method(), header: query.header() };
+            let visit = Visit::begin(&query.system().inner, &subscriber)?;
             let time = query.timeout();
-            let shifts = visit.feed.shifts.clone();
             let set_cursor = |query: &mut Query<M, A>, cursor: Cursor| {
                 if let Some(argument) = query.cursor().and_then(|any| any.downcast_mut::<C>()) {
                     *argument = cursor.into();
                 }
             };
             let opened_at = FeedState::default();
-            let mut reader = LogReader { query, set_cursor, visit, shifts, opened_at, accepted_at: 0, error: None };
+            let mut reader =
+                LogReader { query, set_cursor, subscriber, visit, seat: None, opened_at, accepted_at: 0, error: None };
             let opening = async {
                 let entries = reader.open().await?;
-                let feed = &reader.visit.feed;
                 // The user is present only once the method has accepted it.
-                let are_present = true;
-                let has_user = user.is_some() || feed.may_name_user(&inner, method);
-                let seat = Audience::new(feed.clone(), are_present).join(user);
-                if has_user {
+                reader.take_seat();
+                let LogReader { query, subscriber, visit: Visit { feed, .. }, .. } = &mut reader;
+                if subscriber.user().is_some() || feed.may_name_user(&query.system().inner, subscriber.method) {
                     let check = feed.ask_check();
                     drop(feed.state.clone().wait_for(|state| state.checked >= check).await);
                 }
-                Ok::<_, CallError<_>>((entries, seat))
+                Ok::<_, CallError<_>>(entries)
             };
             let Ok(opened) = timeout(time, Box::pin(opening)).await else {
-                return Err(reader.error.take().unwrap_or_else(|| reader.shifts.borrow().late(time)).into());
+                let error = reader.error.map_or_else(|| reader.visit.feed.state.borrow().late(time), |error| *error);
+                return Err(error.into());
             };
-            let (entries, seat) = opened?;
-            let open = Some((reader, entries, VecDeque::new(), seat));
+            let open = Some((reader, opened?, VecDeque::new()));
             Ok(Streaming::from_results(stream::unfold(open, |open| async move {
-                let (mut reader, mut entries, mut accepted, seat) = open?;
+                let (mut reader, mut entries, mut accepted) = open?;
                 // A method that can fail may withdraw its permission, so it is called again before lines are passed on.
                 let may_refuse = TypeId::of::<ThrownOf<M, A>>() != TypeId::of::<Never>();
                 let next = if may_refuse {
@@ -89,7 +82,7 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
                 } else {
                     reader.next(&mut entries).await?
                 };
-                let open = next.is_ok().then_some((reader, entries, accepted, seat));
+                let open = next.is_ok().then_some((reader, entries, accepted));
                 Some((next, open))
             })))
         })
@@ -101,15 +94,15 @@ struct LogReader<M: Method<A>, A: Callable + ?Sized> {
     query: Query<M, A>,
     /// Writes a cursor into the arguments of `query`, so that the next call resumes there.
     set_cursor: fn(&mut Query<M, A>, Cursor),
+    subscriber: Subscriber,
     visit: Visit,
-    /// Notifies when the entity moves, is loaded or unloaded, or may have changed on another node.
-    shifts: Receiver<FeedState>,
+    seat: Option<Seat>,
     /// What was known of the entity before the call that has returned the stream.
     opened_at: FeedState,
     /// The number of commits before the latest call.
     accepted_at: u64,
     /// The latest transient error of a call, which is reported if the stream does not open in time.
-    error: Option<SystemError>,
+    error: Option<Box<SystemError>>,
 }
 
 impl<T: Send + 'static, M, A> LogReader<M, A>
@@ -117,29 +110,43 @@ where
     M: Method<A, Reply: Reply<Postcard, Value = Entries<T>>>,
     A: Callable<System = Node> + ?Sized + 'static,
 {
-    /// Calls the method on the entity's node, and returns its result. The call is repeated after a transient error, and
-    /// when the feed's session changes, as it does when the entity moves.
+    /// Calls the method on the entity's node, and returns its result. If that node refuses a watch that was not the
+    /// reader's own, the reader goes on with another.
     async fn open(&mut self) -> Result<Entries<T>, CallError<ThrownOf<M, A>>> {
-        let mut states = self.visit.feed.state.clone();
-        let check = self.visit.check;
-        let mut pauses = Pauses::OF_CALLS;
         loop {
-            let ready = states.wait_for(|state| state.checked >= check).await.map(|state| state.clone());
-            self.opened_at = ready.map_err(|_| states.borrow().end())?;
-            let Some(place) = self.opened_at.place.take() else { continue };
-            let session = self.opened_at.session;
-            self.accepted_at = self.opened_at.progress.commits;
-            let mut moved = pin!(async { drop(self.shifts.wait_for(|now| now.session != session).await) });
-            match before(moved.as_mut(), self.query.call_at(&place)).await {
-                Some(Err(CallError::System(error))) if is_transient(&error) => {
-                    self.error = Some(error);
-                    before(moved, sleep(pauses.take_after(self.error.as_ref()))).await;
+            let query = &mut self.query;
+            let caller = &self.subscriber.header.parent;
+            let call = move |place: &Place<Node>| -> BoxFuture<'static, _> {
+                let query = &mut *query;
+                let calling = query.call_at(place, caller.clone());
+                Box::pin(async move {
+                    match calling.await {
+                        Err(CallError::System(error)) => Err(error),
+                        result => Ok(result),
+                    }
+                })
+            };
+            match self.visit.call(&mut self.error, call).await {
+                Ok((state, result)) => {
+                    self.accepted_at = state.progress.commits;
+                    self.opened_at = state;
+                    return result;
                 }
-                Some(result) => return result,
-                None if states.has_changed().is_err() => return Err(states.borrow().end().into()),
-                None => {}
+                Err(error) => {
+                    self.visit =
+                        self.visit.after_refusal(&self.query.system().inner, &self.subscriber)?.ok_or(error)?;
+                    if self.seat.is_some() {
+                        self.take_seat();
+                    }
+                }
             }
         }
+    }
+
+    /// Makes the reader's user present.
+    fn take_seat(&mut self) {
+        let are_present = true;
+        self.seat = Some(Audience::new(self.visit.feed.clone(), are_present).join(self.subscriber.user()));
     }
 
     /// Returns the next line, for a method that may refuse its reader. TailEntries are read into `accepted`, and passed on
@@ -170,9 +177,14 @@ where
             }
             // This call only checks that the method still accepts the reader, and its stream is dropped. The open
             // stream stays, because it may have lines that the log has dropped.
-            let opened_at = self.opened_at.clone();
+            let mut opened_at = self.opened_at.clone();
+            let former = self.visit.feed.clone();
             if let Err(error) = self.reopen().await {
                 return Some(Err(error));
+            }
+            if !Arc::ptr_eq(&self.visit.feed, &former) {
+                // The open stream is from no session of the new feed.
+                opened_at.session = u64::MAX;
             }
             self.opened_at = opened_at;
         }
@@ -193,7 +205,8 @@ where
             let progress = self.opened_at.progress;
             let accepted_at = self.accepted_at;
             let is_stale = move |now: &FeedState| now.session != session || now.progress.doubts != progress.doubts;
-            let mut changes = if heeds_commits { self.visit.feed.state.clone() } else { self.shifts.clone() };
+            let feed = &self.visit.feed;
+            let mut changes = if heeds_commits { feed.state.clone() } else { feed.shifts.clone() };
             let is_changed = |now: &FeedState| is_stale(now) || (heeds_commits && now.progress.commits != accepted_at);
             let mut is_commit = false;
             let read = {
@@ -206,7 +219,7 @@ where
                     // `loads` is odd while the entity is loaded. `| 1` is the load that served this stream, `+ 2` the
                     // next.
                     let is_loaded_again = |now: &FeedState| now.progress.loads >= (progress.loads | 1) + 2;
-                    drop(self.shifts.wait_for(|now| is_stale(now) || is_loaded_again(now)).await);
+                    drop(feed.shifts.clone().wait_for(|now| is_stale(now) || is_loaded_again(now)).await);
                 }
                 Some(Some(Err(error))) if is_transient(&error) => sleep(Pauses::OF_CALLS.peek()).await,
                 Some(Some(line)) => {

@@ -3,47 +3,40 @@
 //! A *feed* is this node's watch of one entity. A new subscriber asks it for a numbered *check*. A value that is read
 //! after that check is at least as new as all that the subscriber can have seen before.
 
-use std::{any::Any, fmt, pin::pin, sync::Arc, time::Duration};
+use std::{any::Any, fmt, pin::pin, sync::Arc};
 
-use actor_core::{ActorId, BoxFuture, Header, MethodInfo, Pauses, Place, SystemError};
+use actor_core::{BoxFuture, CallScope, MethodInfo, NodeId, Pauses, Place, SystemError};
 use bytes::Bytes;
 use tokio::{
-    sync::watch::{Receiver, Sender, channel, error::RecvError},
-    time::{sleep, timeout},
+    sync::watch::{Receiver, Sender, channel},
+    time::sleep,
 };
 
 use super::{
-    audience::{Audience, Seat},
-    feed::{Feed, Visit, is_transient},
+    audience::Audience,
+    feed::{Feed, Visit, is_final},
+    subscriber::Subscriber,
 };
 use crate::{
-    node::{Node, extension::Extension},
+    node::{Inner, Node, extension::Extension},
     runtime::before,
     weak_table::WeakTable,
 };
 
-/// What a subscriber asks for.
-#[derive(Debug)]
-pub struct LiveRequest {
-    /// The id of the entity.
-    pub entity: ActorId,
-    /// The method that is evaluated.
-    pub method: &'static MethodInfo,
-    /// Equal for subscriptions that may share their values: the arguments, the encoding, and who asks.
+/// How a live method is read.
+pub struct LiveReads {
+    /// Equal for subscriptions whose reads differ at most in their metadata. It has the arguments and the encoding.
     pub key: Vec<u8>,
-    /// Who is present through the subscription.
-    pub user: Option<Arc<str>>,
-    /// The time for the first value.
-    pub timeout: Duration,
-    /// The header with which the subscription passes the interceptors of its reference, if that has any.
-    pub intercepted: Option<Header>,
+    /// Calls the method where its entity runs, with the metadata of a scope.
+    pub evaluate: Evaluate,
 }
 
-impl LiveRequest {
-    /// Returns `true` if the method, or one that it waits for, can see who asks. Others have to be called without metadata.
-    #[must_use]
-    pub fn is_personal(method: &MethodInfo) -> bool {
-        method.uses_context() || method.is_async() || method.result().contains("Delegated")
+type Evaluate =
+    Box<dyn Fn(&Place<Node>, Option<CallScope>) -> BoxFuture<'static, Result<LiveValue, SystemError>> + Send + Sync>;
+
+impl fmt::Debug for LiveReads {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("LiveReads")
     }
 }
 
@@ -63,119 +56,102 @@ impl fmt::Debug for LiveValue {
     }
 }
 
-/// Calls a live method where its entity runs, on this node or another one.
-pub(super) type Evaluate = Box<dyn FnMut(&Place<Node>) -> BoxFuture<'static, Result<LiveValue, SystemError>> + Send>;
-
-/// The queries of a node, by their feeds, methods and keys. A query's task ends with its last subscriber.
+/// The queries of a node. A query's task ends with its last subscriber.
 #[derive(Default)]
-pub(crate) struct Queries(WeakTable<(usize, u64, Vec<u8>), SharedQuery>);
+pub(crate) struct Queries(WeakTable<QueryKey, SharedQuery>);
 
 impl Extension for Queries {}
 
+/// Equal for subscriptions that share their reads.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct QueryKey {
+    /// The address of the feed in memory.
+    feed: usize,
+    method: u64,
+    reads: Vec<u8>,
+    /// In whose name the reads are made.
+    name: Option<String>,
+}
+
 /// A live method with its arguments, which one task evaluates for all equal subscriptions.
-struct SharedQuery {
-    /// The query's key has the feed's address in memory. This keeps another feed from getting that address.
+pub(super) struct SharedQuery {
+    /// Keeps another feed from getting the address in the query's key.
     _feed: Arc<Feed>,
-    audience: Arc<Audience>,
-    latest: Receiver<LatestValue>,
+    pub(super) reads: Arc<LiveReads>,
+    pub(super) audience: Arc<Audience>,
+    pub(super) latest: Receiver<LatestValue>,
     /// Apart from the value, so that a new subscriber wakes no others.
-    status: Receiver<QueryStatus>,
+    pub(super) status: Receiver<QueryStatus>,
 }
 
 /// The latest value of a query, or `None` before the first. After an error, nothing follows.
-type LatestValue = Option<Result<Arc<LiveValue>, SystemError>>;
+pub(super) type LatestValue = Option<Result<ReadValue, SystemError>>;
+
+#[derive(Clone)]
+pub(super) struct ReadValue {
+    pub(super) value: Arc<LiveValue>,
+    /// The node on which it was read, unless that is this one.
+    pub(super) host: Option<NodeId>,
+}
 
 #[derive(Default)]
-struct QueryStatus {
+pub(super) struct QueryStatus {
     /// The number of the feed's latest check for which the value is up to date.
-    checked: u64,
+    pub(super) checked: u64,
     /// Why the last evaluation has failed.
-    error: Option<SystemError>,
+    pub(super) error: Option<SystemError>,
 }
 
-/// The values of a live method after the first one.
-pub struct LiveSubscription {
-    latest: Receiver<LatestValue>,
-    last: Arc<LiveValue>,
-    _query: Arc<SharedQuery>,
-    _seat: Option<Seat>,
-}
-
-impl fmt::Debug for LiveSubscription {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("LiveSubscription").field("last", &self.last).finish_non_exhaustive()
+impl QueryKey {
+    pub(super) fn new(visit: &Visit, method: &MethodInfo, reads: &LiveReads, caller: Option<&Subscriber>) -> Self {
+        let feed = Arc::as_ptr(&visit.feed).addr();
+        Self { feed, method: method.hash(), reads: reads.key.clone(), name: caller.map(Subscriber::name) }
     }
 }
 
-impl Node {
-    /// Subscribes to a live method, and returns its first value. For gateways to other protocols.
-    #[doc(hidden)]
-    pub async fn subscribe_live(
-        &self,
-        request: LiveRequest,
-        evaluate: Evaluate,
-    ) -> Result<(Arc<LiveValue>, LiveSubscription), SystemError> {
-        let LiveRequest { entity, method, key, user, timeout: time, intercepted } = request;
-        let visit = Visit::begin(&self.inner, entity, method, intercepted).await?;
-        let key = (Arc::as_ptr(&visit.feed) as usize, method.hash(), key);
-        let is_running =
-            |query: &SharedQuery| query.latest.has_changed().is_ok() && !matches!(*query.latest.borrow(), Some(Err(_)));
-        let query = Queries::of(&self.inner).0.get_usable_or_add(key, is_running, || {
+impl Queries {
+    pub(super) fn has(&self, key: &QueryKey) -> bool {
+        self.0.get(key).is_some_and(|query| query.is_running())
+    }
+
+    /// Returns the query with this key. Starts it if there is none, with reads that have the metadata of `caller`.
+    pub(super) fn join(
+        inner: &Arc<Inner>,
+        key: QueryKey,
+        visit: &Visit,
+        method: &'static MethodInfo,
+        reads: &Arc<LiveReads>,
+        caller: Option<CallScope>,
+    ) -> Arc<SharedQuery> {
+        Self::of(inner).0.get_usable_or_add(key, SharedQuery::is_running, || {
             let (values, latest) = channel(None);
             let (statuses, status) = channel(QueryStatus::default());
-            let feed = visit.feed.clone();
             let are_present = false;
             let audience = Audience::new(visit.feed.clone(), are_present);
-            let task =
-                Evaluating { feed, audience: audience.clone(), method, first_check: visit.check, values, statuses };
-            self.inner.clone().run_until_closed(|_| async move {
-                if let Some(error) = before(pin!(task.values.closed()), task.run(evaluate)).await {
+            let task = Evaluating {
+                feed: visit.feed.clone(),
+                audience: audience.clone(),
+                method,
+                reads: reads.clone(),
+                caller,
+                first_check: visit.check,
+                values,
+                statuses,
+            };
+            inner.clone().run_until_closed(|_| async move {
+                if let Some(error) = before(pin!(task.values.closed()), task.run()).await {
                     task.audience.set_present(false);
                     task.values.send_replace(Some(Err(error)));
                 }
             });
-            SharedQuery { _feed: visit.feed.clone(), audience, latest, status }
-        });
-        let mut status = query.status.clone();
-        let mut seat = None;
-        let checking = async {
-            // An older value could admit a user whom the method refuses by now.
-            status.wait_for(|status| status.checked >= visit.check).await?;
-            let has_user = user.is_some() || visit.feed.may_name_user(&self.inner, method);
-            seat = Some(query.audience.join(user));
-            if has_user && matches!(&*query.latest.borrow(), Some(Ok(value)) if !value.is_error) {
-                // The first value already shows its user as present.
-                let check = visit.feed.ask_check();
-                status.wait_for(|status| status.checked >= check).await?;
-            }
-            Ok::<_, RecvError>(())
-        };
-        let is_checked = timeout(time, checking).await.map(|now| now.is_ok());
-        let late = |_| query.status.borrow().error.clone().unwrap_or_else(|| visit.feed.state.borrow().late(time));
-        let is_checked = is_checked.map_err(late)?;
-        let mut latest = query.latest.clone();
-        // If the query has ended before the check, only its error may be returned: its value may be too old.
-        let first = latest.borrow_and_update().clone().filter(|first| is_checked || first.is_err());
-        let first = first.unwrap_or(Err(SystemError::ShuttingDown))?;
-        Ok((first.clone(), LiveSubscription { latest, last: first, _query: query, _seat: seat }))
+            SharedQuery { _feed: visit.feed.clone(), reads: reads.clone(), audience, latest, status }
+        })
     }
 }
 
-impl LiveSubscription {
-    /// Waits for a value that differs from the last one.
-    ///
-    /// # Errors
-    /// If the subscription has ended.
-    pub async fn next(&mut self) -> Result<Arc<LiveValue>, SystemError> {
-        loop {
-            self.latest.changed().await.map_err(|_| SystemError::ShuttingDown)?;
-            let next = self.latest.borrow_and_update().clone().unwrap_or(Err(SystemError::ShuttingDown))?;
-            let has_changed = self.last.bytes != next.bytes;
-            self.last = next.clone();
-            if has_changed {
-                return Ok(next);
-            }
-        }
+impl SharedQuery {
+    fn is_running(&self) -> bool {
+        self.latest.has_changed().is_ok() && !matches!(*self.latest.borrow(), Some(Err(_)))
     }
 }
 
@@ -184,6 +160,8 @@ struct Evaluating {
     feed: Arc<Feed>,
     audience: Arc<Audience>,
     method: &'static MethodInfo,
+    reads: Arc<LiveReads>,
+    caller: Option<CallScope>,
     first_check: u64,
     values: Sender<LatestValue>,
     statuses: Sender<QueryStatus>,
@@ -191,7 +169,7 @@ struct Evaluating {
 
 impl Evaluating {
     /// Evaluates the method after each change, one evaluation at a time. Returns why that has to end.
-    async fn run(&self, mut evaluate: Evaluate) -> SystemError {
+    async fn run(&self) -> SystemError {
         let mut states = self.feed.state.clone();
         let mut shifts = self.feed.shifts.clone();
         // The version of the entity at the last evaluation. `visits` is how often its present users had changed then.
@@ -213,7 +191,7 @@ impl Evaluating {
             if evaluated != version || (visits != state.progress.visits && state.is_reader(self.method)) {
                 // An evaluation is given up when the watch ends, because the entity may no longer be at `place`.
                 let mut moved = pin!(async { drop(shifts.wait_for(|now| now.session != state.session).await) });
-                match before(moved.as_mut(), evaluate(place)).await {
+                match before(moved.as_mut(), (self.reads.evaluate)(place, self.caller.clone())).await {
                     Some(Ok(value)) => {
                         // A method that refuses users because they are present would have them come and go forever.
                         let are_present = !value.is_error && left_at != version;
@@ -221,9 +199,9 @@ impl Evaluating {
                         if were_present && value.is_error {
                             left_at = version;
                         }
-                        self.publish(value);
+                        self.publish(value, place);
                     }
-                    Some(Err(error)) if !is_transient(&error) => return error,
+                    Some(Err(error)) if is_final(&error, self.feed.shares_reads_of(self.method)) => return error,
                     Some(Err(error)) => {
                         let pause = pauses.take_after(Some(&error));
                         self.statuses.send_modify(|status| status.error = Some(error));
@@ -243,10 +221,11 @@ impl Evaluating {
     }
 
     /// Sends a value to the subscribers, unless it equals the last one.
-    fn publish(&self, value: LiveValue) {
-        let is_unchanged = matches!(&*self.values.borrow(), Some(Ok(known)) if known.bytes == value.bytes);
+    fn publish(&self, value: LiveValue, place: &Place<Node>) {
+        let is_unchanged = matches!(&*self.values.borrow(), Some(Ok(known)) if known.value.bytes == value.bytes);
         if !is_unchanged {
-            self.values.send_replace(Some(Ok(Arc::new(value))));
+            let host = if let Place::There(id) = place { Some(id.node()) } else { None };
+            self.values.send_replace(Some(Ok(ReadValue { value: Arc::new(value), host })));
         }
     }
 }

@@ -12,11 +12,15 @@ use actor_core::{
     BoxFuture, CallError, CallResult, Callable, Codec, DecodeContext, EncodeBuffer, LiveSystem, Method, MethodInfo,
     Never, Place, Postcard, Query, Reply, ResultHandler, Subscribing, SystemError, catch_panic,
 };
-use actor_wire::{forms::USER, lock};
+use actor_wire::lock;
 use bytes::Buf as _;
 use futures_util::{Stream, StreamExt as _, stream};
 
-use super::shared::{LiveRequest, LiveValue};
+use super::{
+    shared::{LiveReads, LiveValue},
+    subscriber::Subscriber,
+    subscription::LiveSubscription,
+};
 use crate::{
     message::passing::{Passed, noting},
     node::Node,
@@ -25,7 +29,7 @@ use crate::{
 /// The results of a method of an entity, now and after each change: see [`Call::live`](actor_core::Call::live).
 ///
 /// An error of the method is a result like any other, and later ones follow it. An error of the system is the last item: the
-/// method has panicked, is gone after an upgrade, or this node has closed. While the entity cannot be reached, `next` waits.
+/// method has panicked or is gone after an upgrade, the subscriber is refused or has logged out, or this node has closed. While the entity cannot be reached, `next` waits.
 ///
 /// Dropping it ends the subscription.
 pub struct Live<T, E = Never>(Mutex<stream::BoxStream<'static, Result<T, CallError<E>>>>);
@@ -58,15 +62,20 @@ impl<T, E> fmt::Debug for Live<T, E> {
 impl LiveSystem for Node {
     type Live<T, E> = Live<T, E>;
 
-    fn live<M: Method<A>, A: Callable<System = Self> + ?Sized + 'static>(mut query: Query<M, A>) -> Subscribing<M, A> {
+    fn live<M: Method<A>, A: Callable<System = Self> + ?Sized + 'static>(query: Query<M, A>) -> Subscribing<M, A> {
         Box::pin(async move {
             let node = query.system().clone();
-            let request = request(&mut query)?;
-            let evaluate = move |place: &Place<Node>| -> BoxFuture<'static, _> {
-                let result = query.call_at(place);
+            let key = key_of_reads(&query)?;
+            let subscriber = Subscriber { entity: *query.actor(), method: query.method(), header: query.header() };
+            let time = query.timeout();
+            // The arguments need not be `Sync`.
+            let query = Mutex::new(query);
+            let evaluate = move |place: &Place<Node>, caller| -> BoxFuture<'static, _> {
+                let result = lock(&query).call_at(place, caller);
                 Box::pin(async move { encode::<M, A>(result.await) })
             };
-            let (first, later) = node.subscribe_live(request, Box::new(evaluate)).await?;
+            let reads = LiveReads { key, evaluate: Box::new(evaluate) };
+            let (first, later) = LiveSubscription::begin(&node, subscriber, reads, time).await?;
             let later = stream::unfold(Some(later), |later| async move {
                 let mut later = later?;
                 let next = later.next().await;
@@ -80,11 +89,10 @@ impl LiveSystem for Node {
     }
 }
 
-/// Checks that the method can be live, and describes the subscription. Its key consists of the metadata and the
-/// arguments.
-fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
-    query: &mut Query<M, A>,
-) -> Result<LiveRequest, SystemError> {
+/// Checks that the method can be live, and returns the key of its reads.
+fn key_of_reads<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
+    query: &Query<M, A>,
+) -> Result<Vec<u8>, SystemError> {
     let entity = *query.actor();
     let method = query.method();
     let refuse = |why: &str| Err(SystemError::Unencodable { method: method.name().into(), why: why.into() });
@@ -94,18 +102,10 @@ fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     if method.is_exclusive() || query.has_streams() {
         return refuse("a live method takes `&self`, and neither takes nor returns a stream");
     }
-    let user = query.metadata().find(|(key, _)| *key == USER).map(|(_, value)| value.into());
-    let intercepted = query.intercepted_header();
-    // A method that cannot see its caller runs without metadata, so all its subscribers get the same key.
-    if intercepted.is_none() && !LiveRequest::is_personal(method) {
-        query.forget_caller();
-    }
-    let mut metadata: Vec<_> = query.metadata().collect();
     let arguments = query.record()?;
-    metadata.sort_unstable();
     arguments.check(method.name())?;
-    let key = [format!("{metadata:?}\n").as_bytes(), &arguments.body.into_bytes()].concat();
-    Ok(LiveRequest { entity, method, key, user, timeout: query.timeout(), intercepted })
+    // The keys of gateways begin with a digit.
+    Ok([b"\n", &*arguments.body.into_bytes()].concat())
 }
 
 /// Encodes a result once, behind a byte that tells a value from an error. Each subscriber decodes its own copy.

@@ -16,6 +16,7 @@ use futures_util::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::subscriber::Subscriber;
 use crate::{
     Streaming,
     client::intercepted::LeavingCall,
@@ -73,32 +74,27 @@ pub(super) struct Notice {
 /// Returns the methods and the updates for one attempt to watch.
 pub(super) type Opening = Arc<dyn Fn() -> (Vec<u64>, Streaming<Update>) + Send + Sync>;
 
-/// A subscription through a reference with interceptors, which its watch has to pass.
-pub(super) struct InterceptedWatch {
-    pub(super) method: &'static MethodInfo,
-    /// Has the interceptors, the credential and the metadata.
-    pub(super) header: Header,
-}
-
 /// A watch that has begun.
 type Watched = (Place<Node>, Streaming<Notice>);
 
-/// Finds an entity, and watches it there. The notices end when it moves.
+/// Finds an entity, and watches it there in the name of `watcher`. The notices end when it moves.
 pub(super) async fn open(
     inner: &Arc<Inner>,
     route: &Arc<Whereabouts>,
     opening: Opening,
-    intercepted: Option<&InterceptedWatch>,
+    watcher: Option<&Subscriber>,
 ) -> Result<Watched, SystemError> {
     let mut header = Header::new(inner.settings.call_timeout);
-    let Some(InterceptedWatch { method, header: options }) = intercepted else {
+    if let Some(watcher) = watcher {
+        header.parent.clone_from(&watcher.header.parent);
+        header.rare.clone_from(&watcher.header.rare);
+    }
+    let Some((watcher, interceptors)) = watcher.zip(Interceptors::of_call(&header)) else {
         return open_with(inner.clone(), route.id.clone(), opening, header).await;
     };
-    header.parent.clone_from(&options.parent);
-    header.rare.clone_from(&options.rare);
     let call = InterceptedCall {
-        interceptors: Interceptors::of_call(&header).unwrap_or_default(),
-        method,
+        interceptors,
+        method: watcher.method,
         types: None,
         target: route.id.actor_id(),
         directory: inner.clone(),
@@ -111,6 +107,17 @@ pub(super) async fn open(
     let node = inner.clone();
     let send = move |header| Box::pin(open_with(node.clone(), id.clone(), opening.clone(), header));
     LeavingCall::unordered(inner, call, header, send).run().await
+}
+
+/// Opens a watch of one method in no name, and closes it again.
+pub(super) async fn try_watch(
+    inner: Arc<Inner>,
+    entity: ActorId,
+    method: &'static MethodInfo,
+) -> Result<(), SystemError> {
+    let route = Entities::of(&inner).known(&entity)?;
+    let opening = Arc::new(|| (vec![method.hash()], Streaming::endless(stream::empty::<Result<_, SystemError>>())));
+    open(&inner, &route, opening, None).await.map(drop)
 }
 
 /// Does what `open` does, with a request that has this header.
