@@ -38,7 +38,9 @@ pub(crate) struct CallRecord {
     /// Set only if a subscriber may want the call's span.
     trace: Option<Box<TraceParent>>,
     /// The deadline and the timeout of a peer's call that has reached its actor.
-    limit: Option<(Instant, Duration)>,
+    ///
+    /// The timeout is in nanoseconds, which keeps a `NodeReply` within 128 bytes. Each move of a larger one calls `memcpy`.
+    limit: Option<(Instant, u64)>,
 }
 
 /// The record of a call that this node or its gateway passes to one of the node's actors.
@@ -119,7 +121,7 @@ impl CallRecord {
     /// Notes that the call is passed to its actor.
     #[inline]
     pub(crate) fn reach_actor(&mut self, method: &'static MethodInfo, header: &Header) {
-        self.limit = header.deadline.map(|deadline| (deadline, header.timeout));
+        self.limit = header.deadline.map(|deadline| (deadline, header.timeout.as_nanos() as u64));
         self.method = Some(method);
         self.stage = Stage::AtActor;
     }
@@ -140,7 +142,8 @@ impl CallRecord {
 
     /// Returns the error that the caller has had, if its deadline has passed. A method may run to its end all the same.
     pub(crate) fn missed_deadline(&self) -> Option<SystemError> {
-        let (deadline, after) = self.limit?;
+        let (deadline, nanos) = self.limit?;
+        let after = Duration::from_nanos(nanos);
         if now() >= deadline { Some(SystemError::Deadline { after, outcome: Outcome::Unknown }) } else { None }
     }
 
@@ -187,8 +190,8 @@ impl CallRecord {
         let class = ErrorType::of(error).with_begun(has_begun);
         call.inner.statistics.failed_with(method, CallSide::Callee, &call.actor, class, &|| error.to_string());
         if !has_begun {
-            if let Some((deadline, timeout)) = self.limit {
-                let waited = timeout.saturating_sub(deadline.saturating_duration_since(now()));
+            if let Some((deadline, nanos)) = self.limit {
+                let waited = Duration::from_nanos(nanos).saturating_sub(deadline.saturating_duration_since(now()));
                 call.inner.statistics.refused_after(method, class, waited);
             }
             note_refusal(&call.inner.settings, method, &call.actor, self.trace.as_deref().copied(), error);
