@@ -151,8 +151,9 @@ pub async fn visit_as_guest(address: &str) {
         streams(&peer).await;
         assert_eq!(peer.ask_name(own.clone()).await.unwrap(), ("visitor".into(), own.clone()));
         assert!(node.spawn_on(peer.id().node(), Peer::spawn_create("started".into())).await.is_err());
-        // The refusal to stop is a `NodeLost`, too. Only the watch shows the dismissal.
-        assert_matches!(peer.stop().await, Terminated::NodeLost(_));
+        // The last release has another variant for a refusal, with the same words.
+        let refusal = peer.stop().await.to_string();
+        assert!(refusal.contains("not authorized"), "{refusal}");
         let end = peer.terminated();
         assert_eq!(peer.halve(8).await, Ok(4));
         println!("{}", node.id());
