@@ -14,7 +14,7 @@ use std::{
 };
 
 use actor_core::{ActorId, AnyLocal, Permit, SystemError};
-use actor_wire::lock;
+use actor_wire::{forms, lock};
 
 use super::{ended_names::EndedNames, table::InstanceHasher};
 use crate::node::Node;
@@ -39,6 +39,8 @@ struct KeptTable {
     /// Instance numbers that stand for whichever actor has a name, in both directions.
     numbers: HashMap<String, u64>,
     numbered: HashMap<u64, String, BuildHasherDefault<InstanceHasher>>,
+    /// The instances of generic actors that have had a name, by the names of their types, each with its hash.
+    instances: HashMap<&'static str, u64>,
     closed: bool,
 }
 
@@ -142,6 +144,13 @@ impl KeptActors {
         let table = lock(&self.table);
         let id = (*table.names.get(name)?)?;
         Some((id, table.actors.get(&id.instance())?.actor.clone()))
+    }
+
+    /// Returns `true` if `hash` stands for an instance of a generic actor that this node has registered, and `actor` has another
+    /// type. An instance that the node does not know may be the actor's own, with an argument that was renamed.
+    pub(crate) fn is_other_instance(&self, hash: u64, actor: &AnyLocal<Node>) -> bool {
+        let instances = &lock(&self.table).instances;
+        instances.get(actor.type_name()) != Some(&hash) && instances.values().any(|known| *known == hash)
     }
 
     /// Returns the id of the actor with this name.
@@ -273,6 +282,11 @@ impl KeptTable {
 
     fn name(&mut self, name: &str, id: ActorId, actor: &AnyLocal<Node>) {
         self.names.insert(name.into(), Some(id));
+        if !self.instances.contains_key(actor.type_name())
+            && let Some(hash) = forms::hash_of_instance(actor.type_name())
+        {
+            self.instances.insert(actor.type_name(), hash);
+        }
         let names = &mut self.entry(id.instance(), actor).names;
         let position = names.partition_point(|known| **known < *name);
         names.insert(position, name.into());

@@ -338,8 +338,9 @@ impl Node {
     /// - [`SystemError::UnknownName`] if no actor has this name.
     /// - [`SystemError::WrongType`] if the actor is not an `A`, or does not implement the protocol `A`.
     ///
-    /// An actor on another node has the wrong type if it has none of the methods of `A`. Types that differ only in a type
-    /// parameter cannot be told apart over the network.
+    /// An actor on another node has the wrong type if it has none of the methods of `A`. Two instances of a generic actor,
+    /// such as `Store<Cents>` and `Store<Euros>`, are told apart only if that node has registered an `A`, too. Otherwise the
+    /// argument may only have been renamed.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/register.md"))]
     pub async fn lookup<A: Callable<System = Self> + ?Sized + 'static>(
@@ -347,10 +348,10 @@ impl Node {
         address: impl IntoAddress,
         name: &str,
     ) -> Result<ActorRef<A>, SystemError> {
-        let methods = actor_core::__macro::methods_of::<A>();
-        let found = lookup::lookup(&self.inner, &address.into_address()?, name, methods).await;
+        let expected = lookup::ExpectedType::of::<A>();
+        let found = lookup::lookup(&self.inner, &address.into_address()?, name, expected).await;
         // `held` keeps the actor alive until there is a reference to it.
-        let (id, held) = found.map_err(|error| lookup::naming_type(error, std::any::type_name::<A>()))?;
+        let (id, held) = found.map_err(|error| lookup::naming_type(error, expected.name))?;
         // A guest is never found by its id alone, so a reference to its actor needs the handle of its link.
         let handle = held.as_ref().and_then(|(link, _)| link.own_handle());
         handle.as_ref().unwrap_or(self).resolve(&id)

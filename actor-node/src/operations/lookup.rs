@@ -1,10 +1,13 @@
 //! Finds actors by their names, on this node and on others.
 
-use std::sync::Arc;
+use std::{any::type_name, sync::Arc};
 
-use actor_core::{ActorId, BoxFuture, CodecError, EncodeBuffer, Header, MethodInfo, Postcard, SystemError};
+use actor_core::{
+    __macro::methods_of, ActorId, BoxFuture, Callable, CodecError, EncodeBuffer, Header, MethodInfo, Postcard,
+    SystemError,
+};
 use actor_transport::Address;
-use actor_wire::runtime;
+use actor_wire::{assumptions::type_names::split_arguments, forms, runtime};
 use bytes::Bytes;
 
 use crate::{
@@ -38,23 +41,52 @@ impl Payload for Sought {
     }
 }
 
+/// The type that a look-up expects.
+#[derive(Clone, Copy)]
+pub(crate) struct ExpectedType {
+    pub(crate) name: &'static str,
+    methods: &'static [&'static MethodInfo],
+}
+
+impl ExpectedType {
+    pub(crate) fn of<A: Callable + ?Sized>() -> Self {
+        Self { name: type_name::<A>(), methods: methods_of::<A>() }
+    }
+
+    /// Returns the hashes by which an actor of this type is recognized: those of its methods, and that of a generic type.
+    pub(crate) fn hashes(self) -> Vec<u64> {
+        let remote = self.methods.iter().filter(|method| !method.is_local());
+        let mut hashes: Vec<_> = remote.take(METHODS_MAX).map(|method| method.hash()).collect();
+        if !hashes.is_empty() {
+            hashes.extend(forms::hash_of_instance(self.name));
+        }
+        hashes
+    }
+
+    /// Returns `true` if both are instances of one generic actor, with different arguments. No actor is both.
+    pub(crate) fn is_sibling_of(self, other: Self) -> bool {
+        let is_actor = !self.name.starts_with("dyn ");
+        is_actor && self.name != other.name && split_arguments(self.name).0 == split_arguments(other.name).0
+    }
+}
+
 /// The id of an actor that was looked up. If the actor runs on a peer, the id comes with the link to that peer, and with a
 /// hold that keeps the actor alive until there is a reference.
 type LookedUp = (ActorId, Option<(Arc<PeerLink>, Arc<HeldActor>)>);
 
 /// Looks up a name on the node at `address`. Also returns what keeps the actor alive until there is a reference.
 ///
-/// An actor on another node has to have one of `methods`, unless there are none.
+/// Another node checks that its actor may have the `expected` type.
 pub(crate) fn lookup<'a>(
     inner: &'a Arc<Inner>,
     address: &'a Address,
     name: &'a str,
-    methods: &'static [&'static MethodInfo],
+    expected: ExpectedType,
 ) -> BoxFuture<'a, Result<LookedUp, SystemError>> {
     let node = inner.clone();
     let address = address.clone();
     let name = name.to_owned();
-    let looking = Box::pin(async move { named_at(&node, &address, &name, methods).await });
+    let looking = Box::pin(async move { named_at(&node, &address, &name, expected).await });
     Box::pin(inner.runtimes.on_runtime(inner.settings.call_timeout, looking))
 }
 
@@ -63,7 +95,7 @@ async fn named_at(
     inner: &Arc<Inner>,
     address: &Address,
     name: &str,
-    methods: &[&MethodInfo],
+    expected: ExpectedType,
 ) -> Result<LookedUp, SystemError> {
     let unknown = || SystemError::UnknownName { name: name.into() };
     let here = || inner.kept.actor(name).map(|(id, _)| (id, None)).ok_or_else(unknown);
@@ -82,7 +114,7 @@ async fn named_at(
             return Err(SystemError::Connect { address: address.shown().into(), why: why.into() });
         }
     };
-    let id = LOOK_UP.ask_behind(&link, None, &Sought(name.to_owned(), Some(hashes_of(methods))), &call).await?;
+    let id = LOOK_UP.ask_behind(&link, None, &Sought(name.to_owned(), Some(expected.hashes())), &call).await?;
     let held = link.hold(&link.check_found(id)?);
     Ok((id, Some((link, held))))
 }
@@ -98,18 +130,15 @@ pub(crate) fn serve(link: &Arc<PeerLink>, Sought(name, methods): Sought, reply: 
     reply.send(lent.map(|()| id));
 }
 
-/// Returns the actor of this node that has the name, and one of the methods with these hashes unless there are none.
+/// Returns the actor of this node that has the name, if it fits the [hashes](ExpectedType::hashes) of the expected type.
 pub(crate) fn registered(inner: &Inner, name: &str, methods: &[u64]) -> Result<ActorId, SystemError> {
     let (id, actor) = inner.kept.actor(name).ok_or_else(|| SystemError::UnknownName { name: name.into() })?;
-    if methods.is_empty() || methods.iter().take(METHODS_MAX).any(|hash| actor.method_and_types(*hash).is_some()) {
+    let Some(last) = methods.last() else { return Ok(id) };
+    let has_method = methods.iter().take(METHODS_MAX).any(|hash| actor.method_and_types(*hash).is_some());
+    if has_method && !inner.kept.is_other_instance(*last, &actor) {
         return Ok(id);
     }
     Err(SystemError::WrongType { actor: id.to_string().into(), expected: "type that was looked up".into() })
-}
-
-/// Returns the hashes by which an actor with these methods is recognized.
-pub(crate) fn hashes_of(methods: &[&MethodInfo]) -> Vec<u64> {
-    methods.iter().filter(|method| !method.is_local()).take(METHODS_MAX).map(|method| method.hash()).collect()
 }
 
 /// Completes the error of a look-up. The other node knows the actor, and not the type by which this one calls it.

@@ -1,4 +1,6 @@
-//! Questions about entities, which travel as look-ups of names that no actor can have.
+//! Questions about entities, which travel as look-ups of names that no actor can have, and the type that a look-up expects.
+
+use crate::{assumptions::type_names, hash::hash_name};
 
 /// What each such name begins with.
 const SCHEME: &str = "entity://";
@@ -25,6 +27,17 @@ pub fn name_of_entity(kind: &str, key: &str) -> String {
 #[must_use]
 pub fn entity_of_name(name: &str) -> Option<(&str, &str)> {
     name.strip_prefix(SCHEME)?.split_once('/')
+}
+
+/// Returns the hash that stands for an instance of a generic actor, or `None` if the type has no arguments. All instances have
+/// the same methods, so a look-up sends this behind their hashes. A node that has registered this instance answers `WrongType`
+/// for an actor of another type.
+#[must_use]
+pub fn hash_of_instance(type_name: &str) -> Option<u64> {
+    if !type_names::has_arguments(type_name) {
+        return None;
+    }
+    Some(hash_name(&format!("type://{}", type_names::instance_arguments(type_name))))
 }
 
 /// A member's report on whether it reaches the store of a kind of entities.

@@ -10,6 +10,7 @@
 //! | the code of a rejection, or of an error whose type is not sent | the beginning of a text | `code.rs` |
 //! | the code of a `TextError`, and its text for guests | its last causes | `code.rs` |
 //! | the search for an entity, and news about its store | the look-up of a name that no actor can have | `look_up.rs` |
+//! | the generic type that a look-up expects | the hash of one more method, which no actor has | `look_up.rs` |
 //! | the request for a receipt | the watch of an actor that does not exist | this one |
 
 mod call_header;

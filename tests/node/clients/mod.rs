@@ -3,6 +3,7 @@
 mod closures;
 mod connecting;
 mod draining;
+mod generic_services;
 mod given_connections;
 mod ledger;
 mod reconnecting;

@@ -1,16 +1,14 @@
 //! The methods of a node that make references from names, without waiting.
 
-use std::any::type_name;
-
-use actor_core::{__macro::methods_of, ActorRef, Callable, SystemError};
+use actor_core::{ActorRef, Callable, SystemError};
 use actor_transport::{Address, IntoAddresses};
 
 use super::{
     Services, SharedRole,
-    role::{ExpectedType, Role, RoleKind},
+    role::{Role, RoleKind},
     servers::{GivenServers, IntoServers},
 };
-use crate::{Dial, Node, node::extension::Extension};
+use crate::{Dial, Node, node::extension::Extension, operations::lookup::ExpectedType};
 
 impl Node {
     /// Returns a reference to whichever actor is registered under `name` at one of these addresses. Sends nothing.
@@ -48,6 +46,7 @@ impl Node {
     /// # Errors
     /// - [`SystemError::BadAddress`] if an address is invalid or no transport serves it, or unless there are 1 to 64.
     /// - [`SystemError::BadLimits`] if the `silence_max` of a `Dial` is too short, or differs from that of a clone in use.
+    /// - [`SystemError::WrongType`] if this node refers to the same service as another instance of the same generic actor.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/service.md"))]
     pub fn service<A: Callable<System = Node> + ?Sized + 'static>(
@@ -152,9 +151,9 @@ impl Node {
         &self,
         share: &dyn Fn(ExpectedType) -> Result<SharedRole, SystemError>,
     ) -> Result<ActorRef<A>, SystemError> {
-        let expected = ExpectedType { name: type_name::<A>(), methods: methods_of::<A>() };
+        let expected = ExpectedType::of::<A>();
         let shared = share(expected)?;
-        shared.role().expect_also(expected);
+        shared.role().expect_also(expected)?;
         // The reference holds the role from now on.
         Ok(ActorRef::remote(self, shared.role().id))
     }

@@ -21,7 +21,7 @@ use crate::{
     connect::{known_addresses::Endpoint, peers::Ownership},
     extensions::readiness::reports::ServerReadiness,
     node::{Node, PeerLink},
-    operations::lookup::{hashes_of, naming_type},
+    operations::lookup::{ExpectedType, naming_type},
 };
 
 /// Pause after a look-up for which the server or its connection had no room.
@@ -114,7 +114,7 @@ impl Role {
         let Role { inner, name, .. } = self;
         let expected = self.expected();
         let asked_at = now();
-        let methods = hashes_of(expected.map_or(&[], |expected| expected.methods));
+        let methods = expected.map(ExpectedType::hashes).unwrap_or_default();
         let node = link.and_then(|link| link.own_handle()).unwrap_or_else(|| Node::without_guard(inner.clone()));
         let readiness = match RoleKind::of(&self.id) {
             Some(RoleKind::Replicas) => Some(ServerReadiness::ask(inner, link)),

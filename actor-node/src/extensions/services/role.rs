@@ -5,11 +5,11 @@ use std::{
     sync::{Arc, Mutex, atomic::Ordering},
 };
 
-use actor_core::{ActorId, MethodInfo, NodeId, SystemError};
+use actor_core::{ActorId, NodeId, SystemError};
 use actor_transport::Address;
 use actor_wire::lock;
 
-use crate::{connect::closure::Closure, node::Inner};
+use crate::{connect::closure::Closure, node::Inner, operations::lookup::ExpectedType};
 
 /// The instance numbers in the ids of roles. Actors are counted from one, and do not get that far.
 const SERVICE_INSTANCE: u64 = 0x5e71 << 48;
@@ -44,13 +44,6 @@ pub(super) struct Role {
 pub(super) enum RoleKind {
     Service,
     Replicas,
-}
-
-/// The type of the references to a service.
-#[derive(Clone, Copy)]
-pub(super) struct ExpectedType {
-    pub(super) name: &'static str,
-    pub(super) methods: &'static [&'static MethodInfo],
 }
 
 impl Role {
@@ -128,11 +121,20 @@ impl Role {
     }
 
     /// Notes the type of a further reference. If references of different types share the role, none is expected.
-    pub(super) fn expect_also(&self, expected: ExpectedType) {
+    ///
+    /// # Errors
+    /// If another instance of the same generic actor is expected. The server could not tell the calls of the two apart.
+    pub(super) fn expect_also(&self, expected: ExpectedType) -> Result<(), SystemError> {
         let mut known = lock(&self.expected);
-        if known.is_some_and(|known| known.name != expected.name) {
-            *known = None;
+        match *known {
+            Some(other) if other.is_sibling_of(expected) => {
+                let actor = format!("`{}`, which this node refers to as a `{}`,", self.name, other.name);
+                return Err(SystemError::WrongType { actor: actor.into(), expected: expected.name.into() });
+            }
+            Some(other) if other.name != expected.name => *known = None,
+            _ => {}
         }
+        Ok(())
     }
 
     /// Returns `true` if an address has a login, a query or a fragment, which other nodes must not learn.

@@ -12,11 +12,12 @@ use actor_wire::{lock, runtime::random};
 use super::{
     Services, SharedRole,
     replicas::Replicas,
-    role::{ExpectedType, Role, RoleKind, SERVERS_MAX, with_mark},
+    role::{Role, RoleKind, SERVERS_MAX, with_mark},
 };
 use crate::{
     Dial,
     node::{Inner, extension::Extension},
+    operations::lookup::ExpectedType,
 };
 
 /// The servers for [`Node::replicas`](crate::Node::replicas): a list that the program changes, or those behind a load balancer.
