@@ -232,7 +232,7 @@ pub mod __macro {
         lifecycle::{
             construct::RegisteredConstructor,
             hooks::{ReminderHandler, StartOutcome, TerminationHandler},
-            interface::{Interface, InterfaceOf},
+            interface::{Inherits, Interface, InterfaceOf, TypedMethods},
         },
         system::{
             FindProtocols, LendOf, Message, Open,

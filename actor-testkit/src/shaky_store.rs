@@ -12,8 +12,9 @@ use std::{
 
 use actor_core::{BoxFuture, NodeId};
 use actor_entity::{
-    __testkit::as_part_of_request, Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore,
-    Epoch, Inventory, KeyRange, MemoryStore, Saved, StateStore, StoreError, VacantPage,
+    __testkit::{OWN_KINDS, as_part_of_request},
+    Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch, Inventory, KeyRange,
+    MemoryStore, Saved, StateStore, StoreError, VacantPage,
 };
 use actor_wire::lock;
 use bytes::Bytes;
@@ -178,7 +179,9 @@ impl StateStore for ShakyStore {
             let results = me.store.claim(owner, claims).await?;
             let mut seen = lock(&me.seen);
             for (id, _) in ids.into_iter().zip(&results).filter(|(_, result)| matches!(result, Claimed::Won { .. })) {
-                *seen.claimed.entry(id).or_default() += 1;
+                if id.kind() != OWN_KINDS {
+                    *seen.claimed.entry(id).or_default() += 1;
+                }
             }
             Ok(results)
         })

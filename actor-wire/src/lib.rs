@@ -60,9 +60,9 @@ pub use self::codec::Cure;
 pub use self::codec::ProstMessage;
 #[cfg(feature = "protobuf")]
 pub use self::codec::Protobuf;
-#[cfg(feature = "interface-text")]
+#[cfg(feature = "stored-names")]
 #[doc(hidden)]
-pub use self::codec::{InterfaceText, StoredState};
+pub use self::codec::stored::*;
 pub use self::{
     clock::later,
     codec::{

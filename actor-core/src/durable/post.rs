@@ -126,8 +126,27 @@ impl Signature {
         if types.structure(context) == self.structure {
             return Ok(None);
         }
-        let written = types.schema(context).accept_arguments(&self.schema()?);
-        written.map(|written| Some(written.into())).map_err(|mismatch| self.bad_arguments(&mismatch))
+        match types.schema(context).accept_arguments(&self.schema()?) {
+            Ok(written) => Ok(Some(written.into())),
+            Err(mismatch) if mismatch.cure() == actor_wire::Cure::KeepField => {
+                Err(self.bad_arguments(&format_args!("{mismatch}, or name it in `Entities::remove_field`")))
+            }
+            Err(mismatch) => Err(self.bad_arguments(&mismatch)),
+        }
+    }
+
+    /// Notes that these fields were removed on purpose, so that no reader of the arguments takes one for a renamed field.
+    /// Needs the feature `entities`.
+    #[cfg(feature = "entities")]
+    pub fn note_removed(&mut self, fields: &[Box<str>]) {
+        for field in fields {
+            // Most signatures have none of them, and need not be decoded.
+            let may_have = !field.is_empty() && self.schema.windows(field.len()).any(|bytes| bytes == field.as_bytes());
+            if may_have && let Ok(mut schema) = self.schema() {
+                schema.note_removed(field);
+                self.schema = schema.to_bytes().into();
+            }
+        }
     }
 
     #[cfg(feature = "entities")]

@@ -4,14 +4,18 @@ use std::any::TypeId;
 
 use crate::{
     ConstructorEntry, Context, DistributedActor, MethodInfo, MethodList, MethodTypes, ProtocolContext,
-    cell::implementation::remote_entries_of, system::kind::StoredType,
+    cell::implementation::remote_entries_of,
+    system::{chain::Supertrait, kind::StoredType},
 };
+
+/// TypedMethods with their types.
+pub type TypedMethods = Vec<(&'static MethodInfo, MethodTypes)>;
 
 /// The interface of an actor or a protocol.
 #[derive(Debug)]
 pub struct Interface {
     /// The methods and constructors that other nodes can call.
-    pub methods: Vec<(&'static MethodInfo, MethodTypes)>,
+    pub methods: TypedMethods,
     /// Set if the actor can be an entity.
     pub stored: Option<StoredType>,
     /// `true` for a generic actor whose impl does not show whether it can be an entity.
@@ -34,10 +38,34 @@ impl<A: DistributedActor> InterfaceOf<A> for Context<A> {
     }
 }
 
-impl<P: ?Sized + MethodList> InterfaceOf<P> for ProtocolContext {
+impl<P: ?Sized + MethodList + Inherits> InterfaceOf<P> for ProtocolContext {
     fn interface() -> Interface {
-        let remote = P::FORWARDS.iter().filter(|method| !method.info().is_local());
-        let methods = remote.map(|method| (method.called(), method.types())).collect();
+        let mut methods = Vec::new();
+        Supertrait::<P, true, ()>::add_methods(&mut methods);
         Interface { methods, stored: None, may_hide_state: false }
+    }
+}
+
+/// Lists the methods of a chain of supertraits. A protocol stands for the chain of its own ones, which goes on with `Rest`.
+pub trait Inherits<Rest = ()> {
+    /// Adds the methods that other nodes can call.
+    fn add_methods(methods: &mut TypedMethods);
+}
+
+impl Inherits for () {
+    fn add_methods(_: &mut TypedMethods) {}
+}
+
+impl<P: ?Sized + MethodList + Inherits<Rest>, Rest> Inherits for Supertrait<P, true, Rest> {
+    fn add_methods(methods: &mut TypedMethods) {
+        let remote = P::FORWARDS.iter().filter(|method| !method.info().is_local());
+        methods.extend(remote.map(|method| (method.called(), method.types())));
+        P::add_methods(methods);
+    }
+}
+
+impl<P: ?Sized, Rest: Inherits> Inherits for Supertrait<P, false, Rest> {
+    fn add_methods(methods: &mut TypedMethods) {
+        Rest::add_methods(methods);
     }
 }

@@ -10,7 +10,7 @@ use std::{
 use actor_wire::{assumptions::type_names, fixed_names::fixed_name};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Codec, DistributedActor, Postcard, Schema};
+use crate::{DistributedActor, Schema};
 
 /// Returns the name under which entities of type `A` are stored.
 ///
@@ -56,7 +56,7 @@ pub struct StoredType {
     /// Returns the name under which it is stored.
     pub kind: fn() -> &'static str,
     /// Returns the structure of its state.
-    pub state: fn(with_defaults: bool) -> Schema,
+    pub state: fn() -> Schema,
 }
 
 /// Tells whether the actor `A` has serde's traits, with [`NotStored`] in scope.
@@ -67,8 +67,7 @@ pub struct MaybeStored<A>(PhantomData<A>);
 
 impl<A: DistributedActor + Serialize + DeserializeOwned> MaybeStored<A> {
     /// The actor can be an entity.
-    pub const STORED: Option<StoredType> =
-        Some(StoredType { kind: kind_of::<A>, state: <Postcard as Codec<A>>::schema });
+    pub const STORED: Option<StoredType> = Some(StoredType { kind: kind_of::<A>, state: Schema::of_state::<A> });
 }
 
 /// See [`MaybeStored`].

@@ -65,6 +65,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let entries = table::entries(&implementor);
     let method_list = table::method_list(&common);
     let view = view(&common, &supertraits);
+    let inherits = inherits(&common, &supertraits);
     let probes = &supertraits.probes;
     let instance = instance::declaration(&common);
     let upcast = upcast(&common, &any_object);
@@ -97,6 +98,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
             #(#on_actors)*
             #names
             #method_list
+            #inherits
             #object_impl
             #upcast
             #answers
@@ -235,6 +237,25 @@ fn view(common: &Common<'_>, supertraits: &Supertraits) -> TokenStream {
         #items
         impl #declared #ty #bounds {
             #(#methods)*
+        }
+    }
+}
+
+/// Generates the impl by which a test lists the methods of the protocol's supertraits.
+fn inherits(common: &Common<'_>, supertraits: &Supertraits) -> TokenStream {
+    let support = &common.support;
+    let protocol = common.protocol();
+    let chain = supertraits.chain(common, quote!(__Rest));
+    let mut generics = common.codec_generics.clone();
+    generics.params.push(parse_quote!(__Rest));
+    generics.make_where_clause().predicates.push(parse_quote!(#chain: #support::Inherits));
+    let (declared, _, bounds) = generics.split_for_impl();
+    quote! {
+        #[automatically_derived]
+        impl #declared #support::Inherits<__Rest> for dyn #protocol #bounds {
+            fn add_methods(__methods: &mut #support::TypedMethods) {
+                <#chain as #support::Inherits>::add_methods(__methods);
+            }
         }
     }
 }

@@ -28,7 +28,8 @@ impl NodeBuilder {
     ///
     /// `name` is the name under which the states are stored, such as `"Account"`, or `"Cell<u8>"` for a generic type. It
     /// has to be the type's own name, or the one in its `#[distributed_actor(name = "..")]`. Otherwise
-    /// [`start`](Self::start) fails, so that a type cannot lose its states by being renamed.
+    /// [`start`](Self::start) fails, so that a type cannot lose its states by being renamed. The start also
+    /// fails if a [change of its fields](EntityOptions#changes-of-the-type) would lose stored values.
     ///
     /// The type's state is created with `Default` and stored with serde. A method with `&mut self` replies when its
     /// change is durable. A method with `&self` writes nothing.

@@ -36,6 +36,8 @@ impl NodeBuilder {
     /// - [`SystemError::BadAddress`] if a contact can never answer, because no transport serves its scheme or because
     ///   it is `0.0.0.0`.
     /// - [`SystemError::BadAddress`] if an advertised address is `0.0.0.0`, or has the scheme of no listener.
+    /// - [`SystemError::BadAddress`] without an address if the node cannot host a type of entities, for example because
+    ///   a stored field has been renamed.
     /// - [`SystemError::BadLimits`] if the limits contradict each other, or if the cluster's name or labels have an
     ///   invalid length.
     /// - [`SystemError::Unauthorized`] if the node's name is not in the certificates that it shows, or if it joins a cluster
@@ -130,7 +132,7 @@ impl NodeBuilder {
         let inner = Inner::new(id, addresses, node, runtimes, extensions(cluster));
         crate::node::watchdog::watch(&inner);
         #[cfg(feature = "entities")]
-        self.entity_types.start(&inner)?;
+        self.entity_types.start(&inner).await?;
         if !IN_PAGE {
             ClusterState::of(&inner).start(&inner, membership);
         }

@@ -1,6 +1,7 @@
 //! Compares an actor or a protocol with the version that a file in the user's repository records.
 
 mod breaks;
+mod file;
 
 use std::{fs, io, path::Path};
 
@@ -11,7 +12,7 @@ use actor_core::{
 use actor_node::Node;
 use actor_wire::{InterfaceText, StoredState, input::trim};
 
-use self::breaks::breaks;
+use self::{breaks::breaks, file::Recorded};
 
 /// The variable that lets the test write its file.
 const VARIABLE: &str = "UPDATE_EXPECT";
@@ -23,8 +24,9 @@ const LINES_SHOWN_MAX: usize = 20;
 /// Checks that an actor or a protocol is as a file records it, and says whether a change breaks a rolling upgrade.
 ///
 /// The file has the ids of the methods, and the structures of their arguments, results, errors and stream items. Commit it.
-/// For an actor, it also has the constructors, and the protocols that it implements without generic parameters. For an
-/// entity, it has the state, and the name under which that is stored.
+/// For a protocol, it also has the methods of its supertraits. For an actor, it has the constructors, and the protocols that
+/// it implements without generic parameters. For an entity, it has the name under which that is stored, its state, and all
+/// earlier forms of the state.
 ///
 /// A relative `path` begins in the folder of the package, in which Cargo runs tests. The variable `UPDATE_EXPECT` lets the
 /// test write the file:
@@ -32,16 +34,21 @@ const LINES_SHOWN_MAX: usize = 20;
 /// | value | writes the file |
 /// |---|---|
 /// | `1` | if it is new, or if old and new programs can call each other, and the new one can read stored states |
-/// | `force` | in any case |
+/// | `force` | in any case. It drops the earlier forms of a state that the program cannot load, and keeps the others |
 ///
-/// A new method or variant counts as compatible. The file marks the parts without a known structure, which are not
-/// checked. The test sees the structure that `Deserialize` asks for, and so it does not see these:
+/// A new method counts as compatible, and so does a new variant in an argument, because an old server refuses that call
+/// before it runs. A new variant in a result, an error or a stream's item needs `#[serde(other)]` in the old enum. The enums
+/// of this library, such as `SystemError`, are recorded without their variants.
+///
+/// The file marks the parts without a known structure, which are not checked. The test sees the structure that
+/// `Deserialize` asks for, and so it does not see these:
 ///
 /// - which values a type accepts, as when a `String` becomes a date;
 /// - the fields that `Serialize` leaves out;
 /// - the protocol behind a reference, which needs a test of its own;
 /// - whether an old node can load the states that a new one has saved;
-/// - migrations, so a new version of an entity's state needs `force`.
+/// - whether a gateway serves a method, whose clients need the names of its parameters;
+/// - migrations and `remove_field`, so a change that relies on one of them needs `force`.
 ///
 /// # Panics
 /// If the file differs from the program, and may not be written. If the change is not compatible, the message names the
@@ -107,8 +114,7 @@ fn describe(interface: Interface) -> String {
         let node = runtime.block_on(Node::builder().start()).expect("a node starts");
         let methods = interface.methods.iter().map(|(info, types)| (info.name().into(), node.schema(*types))).collect();
         let state = interface.stored.map(|stored| {
-            let with_defaults = true;
-            let schema = DecodeContext::new(node.clone()).scope(|| (stored.state)(with_defaults));
+            let schema = DecodeContext::new(node.clone()).scope(stored.state);
             StoredState::new((stored.kind)(), schema)
         });
         runtime.block_on(node.shutdown());
@@ -131,32 +137,38 @@ fn compare_with_file(current: &str, path: &Path, update: Update) -> Result<(), S
         }
         Err(error) => return Err(format!("`{shown}` cannot be read: {error}")),
     };
-    // An editor or git may have changed the line breaks.
-    let recorded = trim(&recorded);
-    if recorded.lines().map(str::trim_end).eq(trim(&current).lines()) {
+    let recorded = Recorded::split(trim(&recorded));
+    let latest = recorded.latest();
+    let new = InterfaceText::parse(&current)?;
+    let force = format!("run the test with {VARIABLE}=force");
+    let (mut earlier, old) = match recorded.earlier().and_then(|earlier| Ok((earlier, InterfaceText::parse(&latest)?)))
+    {
+        Ok(versions) => versions,
+        Err(_) if update == Update::Always => return write(path, &current),
+        Err(why) => {
+            return Err(format!("`{shown}` cannot be read: {why}; restore the file, or {force} to write it anew"));
+        }
+    };
+    if latest == trim(&current) {
         return Ok(());
     }
-    if update == Update::Always {
-        return write(path, &current);
-    }
-    let force = format!("run the test with {VARIABLE}=force");
-    let old = InterfaceText::parse(recorded)
-        .map_err(|why| format!("`{shown}` cannot be read: {why}; restore the file, or {force} to write it anew"))?;
-    let breaks = breaks(&old, &InterfaceText::parse(&current)?);
-    if !breaks.is_empty() {
+    let breaks = breaks(&earlier, &old, &new);
+    if !breaks.is_empty() && update != Update::Always {
         let breaks = breaks.join("\n- ");
         return Err(format!(
             "the program is not compatible with its version in `{shown}`:\n- {breaks}\n\
-             If no program or state of that version is left, {force} to write the file again."
+             If no such program or state is left, or a migration or `remove_field` covers the change, {force} to write the \
+             file again."
         ));
     }
-    if update == Update::IfCompatible {
-        return write(path, &current);
+    if update != Update::Never {
+        earlier.extend(old.state);
+        return write(path, &file::join(&current, new.state, earlier));
     }
     Err(format!(
         "the program differs from `{shown}`, but old and new programs can call each other:\n{}\
          Run the test with {VARIABLE}=1 to write the file again, and commit it.",
-        difference(recorded, &current)
+        difference(&latest, &current)
     ))
 }
 

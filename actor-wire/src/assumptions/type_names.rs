@@ -5,6 +5,16 @@
 //!
 //! The results of the first five functions are sent or stored, so they have the fixed names of our own types. If a compiler
 //! writes a name in another way, they have to undo that: the literals in their tests must stay.
+//!
+//! | name | if two builds disagree on it |
+//! |---|---|
+//! | the type arguments in the ids of a generic protocol | calls between them fail with `UnknownMethod` |
+//! | the type arguments of a generic entity, under which its states are stored | the new build does not start, because it has another name than the stated one |
+//! | the types in a `Via` | calls between them fail, as if the type had changed |
+//! | an opaque type, or any type under a codec without schemas | messages to processes are refused, and so are calls on other actor systems. Calls between nodes and stored posts treat it as another version of the type |
+//!
+//! The known differences concern types with lifetimes, which Rust 1.88 left out of the name, and atomics such as `AtomicU32`,
+//! whose names changed in Rust 1.96.
 
 use std::any::type_name;
 

@@ -13,6 +13,7 @@
 //! | adding to a schema without changing its stored hash | `schema/notes.rs` |
 //! | messages that are too long | `substitute.rs`, `named/packed.rs` |
 //! | noticing that another version has renamed a field | `schema/compare.rs`; in opaque types `named/renamed.rs` |
+//! | noticing that a stored field has been renamed | `schema/stored_names/` |
 //! | the file of `assert_compatible` | `schema/text/` |
 
 mod buffer;
@@ -38,8 +39,6 @@ use bytes::Bytes;
 
 #[cfg(feature = "protobuf")]
 pub use self::protobuf::{ProstMessage, Protobuf};
-#[cfg(feature = "interface-text")]
-pub use self::schema::text::{InterfaceText, StoredState};
 pub use self::{
     buffer::{EncodeBuffer, KeptMessage, Segments},
     context::{DecodeContext, JsonForms},
@@ -52,6 +51,14 @@ pub use self::{
     trial::Trial,
     via::Via,
 };
+
+/// The descriptions of types that outlive a program: in a store, or in the file of a test.
+#[cfg(feature = "stored-names")]
+pub(crate) mod stored {
+    pub use super::schema::stored_names::StoredNames;
+    #[cfg(feature = "interface-text")]
+    pub use super::schema::text::{InterfaceText, StoredState};
+}
 
 /// Encodes and decodes values of type `T`.
 ///

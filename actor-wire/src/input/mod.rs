@@ -14,6 +14,6 @@ mod text;
 
 pub use self::{
     encoding::{decode, decode_lossy},
-    spelling::misspelling,
+    spelling::{Suspect, misspelling},
     text::{is_key_material, shown_path, stray_characters, trim, unquote, without_secrets},
 };

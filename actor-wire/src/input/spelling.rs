@@ -1,5 +1,42 @@
 //! Recognizes a misspelt name, so that its value is not ignored.
 
+/// An unknown field that must not be ignored.
+#[derive(Debug)]
+pub struct Suspect<'a> {
+    /// The name of the unknown field.
+    pub name: &'a str,
+    /// The absent field whose name it resembles. `None` if the object has none of its own fields.
+    pub meant: Option<&'a str>,
+}
+
+impl<'a> Suspect<'a> {
+    /// Looks at the `unknown` fields of an object, which lacks the fields `absent`, and `has_own` ones or not.
+    #[must_use]
+    pub fn find(unknown: &[&'a str], absent: &[&'a str], has_own: bool) -> Option<Self> {
+        let misspelt = unknown.iter().find_map(|name| {
+            let (_, meant) = absent.iter().filter_map(|known| Some((misspelling(name, known)?, *known))).min()?;
+            Some(Self { name, meant: Some(meant) })
+        });
+        if misspelt.is_some() || has_own || absent.is_empty() {
+            return misspelt;
+        }
+        Some(Self { name: unknown.first()?, meant: None })
+    }
+
+    /// Returns the error. `path` leads to the object, and `member` is the word for its fields.
+    #[must_use]
+    pub fn describe(&self, path: &str, member: &str, absent: &[&str]) -> String {
+        let name = self.name;
+        match self.meant {
+            Some(meant) if misspelling(name, meant) == Some(0) => {
+                format!("`{path}{name:.64}`: the {member} is spelled `{meant}`")
+            }
+            Some(meant) => format!("`{path}{name:.64}`: there is no such {member}; did you mean `{meant}`?"),
+            None => format!("`{path}{name:.64}`: there is no such {member}; expected one of `{}`", absent.join("`, `")),
+        }
+    }
+}
+
 /// Returns the number of edits that turn `name` into `known`, if there are so few that it looks like a misspelling.
 ///
 /// Letter case does not count. Names that differ only in their separators, as `dryRun` and `dry_run` do, need no edit.

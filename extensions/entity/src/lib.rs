@@ -8,6 +8,7 @@
 //! |---|---|
 //! | how a cell loads and saves its state | `durable/stored.rs` in `actor-core` |
 //! | hosts | `host/`, `host/entity_type.rs` |
+//! | the changes of a type that fail a start | `host/programs.rs`, `commit/admission.rs` |
 //! | batches, and rows that another transaction has locked | `commit/committer.rs`, `commit/queue.rs` |
 //! | how a ledger is stored | `ledger/mod.rs`, `ledger/journal.rs` |
 //! | why each post runs exactly once, and how it is sent | `posts/mod.rs`, `posts/courier.rs` |
@@ -72,5 +73,5 @@ pub mod __fuzz {
 /// What the stores of the testkit need. Not for use by hand.
 #[doc(hidden)]
 pub mod __testkit {
-    pub use crate::store::versions::as_part_of_request;
+    pub use crate::{commit::kinds::OWN_KINDS, store::versions::as_part_of_request};
 }

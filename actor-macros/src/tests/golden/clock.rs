@@ -590,6 +590,23 @@ const _: () = {
         ];
     }
     #[automatically_derived]
+    impl<__Rest> ::distributed_actor::__macro::Inherits<__Rest> for dyn Clock
+    where
+        ::distributed_actor::__macro::Supertrait<
+            dyn Sync,
+            __IS_PROTOCOL_0,
+            __Rest,
+        >: ::distributed_actor::__macro::Inherits,
+    {
+        fn add_methods(__methods: &mut ::distributed_actor::__macro::TypedMethods) {
+            <::distributed_actor::__macro::Supertrait<
+                dyn Sync,
+                __IS_PROTOCOL_0,
+                __Rest,
+            > as ::distributed_actor::__macro::Inherits>::add_methods(__methods);
+        }
+    }
+    #[automatically_derived]
     impl<
         __Actor: Clock
             + ::distributed_actor::__macro::DistributedActor<

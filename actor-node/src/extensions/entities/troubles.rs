@@ -30,7 +30,10 @@ pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
     for hosted in &*Entities::of(inner).hosts() {
         let kind = hosted.host.kind();
         let report = hosted.host.store_report();
-        if let Some(error) = report.outage {
+        if let Some(why) = report.refusal {
+            let message = format!("this program must not load the entities of {kind}: {why}");
+            problems.push(Problem::new(ProblemKind::UnreadableState, BLOCKS_READINESS, message));
+        } else if let Some(error) = report.outage {
             let message = format!("the store of {kind} does not work: {error}");
             problems.push(Problem::new(ProblemKind::StoreDown, BLOCKS_READINESS, message));
         }

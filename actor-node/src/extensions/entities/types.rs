@@ -1,10 +1,11 @@
 //! The types of entities that a node hosts.
 
-use std::sync::Arc;
+use std::{mem::DropGuard, sync::Arc};
 
-use actor_core::{DistributedActor, SystemError};
-use actor_entity::{EntityId, former_kind_of};
+use actor_core::{BoxFuture, DistributedActor, SystemError};
+use actor_entity::{AnyHost, EntityId, former_kind_of};
 use actor_wire::assumptions::type_names::split_arguments;
+use futures_util::future::join_all;
 
 use super::{
     guest_methods::{GuestMethods, GuestSettings},
@@ -14,7 +15,7 @@ use super::{
 };
 use crate::{
     extensions::cluster::{Member, state::board},
-    node::{Inner, extension::Extension},
+    node::{Inner, Node, extension::Extension},
 };
 
 /// The types of entities that a builder has collected.
@@ -32,6 +33,7 @@ pub(crate) struct EntityType {
 }
 
 type MakeHost = Box<dyn FnOnce(&Arc<Inner>, Option<GuestMethods>) -> HostedType + Send>;
+type StartStep = for<'a> fn(&'a dyn AnyHost<Node>) -> BoxFuture<'a, Result<(), Box<str>>>;
 
 impl EntityTypes {
     /// Returns the kind under which version 0.1.0 has stored `A`, unless a type that was added earlier has it. That version
@@ -40,12 +42,12 @@ impl EntityTypes {
         former_kind_of::<A>().filter(|kind| self.0.iter().all(|earlier| earlier.former_kind != Some(*kind)))
     }
 
-    /// Creates the hosts.
+    /// Creates and starts the hosts.
     ///
     /// # Errors
-    /// If a type has another name than the stated one, two types have the same name, a type cannot be an entity, or
-    /// its list for guests is missing or wrong.
-    pub(crate) fn start(self, inner: &Arc<Inner>) -> Result<(), SystemError> {
+    /// If a type has another name than the stated one, two types have the same name, a type cannot be an entity, its
+    /// list for guests is missing or wrong, or it would lose values that earlier programs have stored.
+    pub(crate) async fn start(self, inner: &Arc<Inner>) -> Result<(), SystemError> {
         let mut hosts = Vec::<HostedType>::new();
         for EntityType { kind, stated_kind, former_kind, is_reentrant, guests, host } in self.0 {
             if stated_kind != kind {
@@ -67,13 +69,30 @@ impl EntityTypes {
             }
             hosts.push(host(inner, guest_methods));
         }
-        if !hosts.is_empty() {
-            Entities::of(inner).host_types(hosts);
-            inner.clone().run_until_closed(follow_members);
-            inner.clone().run_until_closed(log_unclaimed_states);
+        if hosts.is_empty() {
+            return Ok(());
         }
+        Entities::of(inner).host_types(hosts);
+        // The hosts keep the node and their stores open, also if the start is cancelled.
+        let closing = DropGuard::new(inner, |inner| inner.close());
+        // All types are compared first, so that a program which is refused records none of them.
+        on_each_host(inner, |host| host.compare_program()).await?;
+        on_each_host(inner, |host| host.start()).await?;
+        DropGuard::dismiss(closing);
+        inner.clone().run_until_closed(follow_members);
+        inner.clone().run_until_closed(log_unclaimed_states);
         Ok(())
     }
+}
+
+/// Takes a step of the start on all hosts side by side. Its error says why the host's type is refused.
+async fn on_each_host(inner: &Inner, step: StartStep) -> Result<(), SystemError> {
+    let hosts = Entities::of(inner).hosts();
+    let results = join_all(hosts.iter().map(|hosted| step(&*hosted.host)).collect::<Vec<_>>()).await;
+    for (hosted, result) in hosts.iter().zip(results) {
+        result.map_err(|why| refused(hosted.host.kind(), &why))?;
+    }
+    Ok(())
 }
 
 /// Says how a type of this `kind` finds the states that are stored under the `stated` name.

@@ -10,7 +10,8 @@ use super::{
     versions::{ALL, Version},
 };
 
-/// Returns `true` if each value of the old version gets through, and the new version can send such values, too.
+/// Returns `true` if each value of the old version gets through, and the new version can send such values, too. An old client
+/// also has to read all that a new server can return.
 async fn nodes_work_together(seed: u64, old: &Version, new: &Version) -> bool {
     let [old_node, new_node] = Network::seeded(seed).nodes().await;
     (old.serve)(&old_node);
@@ -18,7 +19,9 @@ async fn nodes_work_together(seed: u64, old: &Version, new: &Version) -> bool {
     let Value::Array(values) = (old.samples)() else { panic!("{} has no list of samples", old.name) };
     // A new program decides when it sends what is new, so it sends what the old one could.
     let of_new: Vec<_> = values.iter().map(|value| as_json_of(new, value.clone())).collect();
-    (old.call)(&old_node, &new_node, &values).await && (new.call)(&new_node, &old_node, &of_new).await
+    (old.call)(&old_node, &new_node, &values).await
+        && (new.call)(&new_node, &old_node, &of_new).await
+        && (old.fetch)(&old_node, &new_node).await
 }
 
 /// Writes a sample of another version as this one reads it from JSON.
@@ -56,7 +59,8 @@ async fn the_verdict_agrees_with_two_nodes() {
         let new = &ALL[(first + ALL.len() + drawn / ALL.len() % 11 - 5) % ALL.len()];
         let verdict = verdict(old.check, new.check);
         let works = nodes_work_together(seed, old, new).await;
-        assert_eq!(verdict.is_ok(), works, "seed {seed}, from {} to {}: {verdict:?}", old.name, new.name);
+        let suits_nodes = verdict.as_ref().err().is_none_or(|why| why.contains("although nodes can call each other"));
+        assert_eq!(suits_nodes, works, "seed {seed}, from {} to {}: {verdict:?}", old.name, new.name);
         *if works { &mut compatible } else { &mut incompatible } += 1;
     }
     assert!(compatible > 20 && incompatible > 20, "{compatible} and {incompatible}");

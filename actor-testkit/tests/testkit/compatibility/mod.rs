@@ -1,5 +1,6 @@
 //! `assert_compatible`: its verdicts, and its file.
 
+mod approvals;
 mod draws;
 mod files;
 mod table;

@@ -17,6 +17,19 @@ struct Book(String);
 #[derive(Serialize, Deserialize)]
 struct Novel(String);
 
+#[derive(Serialize, Deserialize)]
+enum Two {
+    Title,
+    Author,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Three {
+    Title,
+    Author,
+    Year,
+}
+
 /// Declares versions of one protocol.
 macro_rules! protocols {
     ($($version:ident { $($methods:tt)* })*) => {$(
@@ -34,6 +47,9 @@ protocols! {
     optional_parameter { fn find(&self, from: u32, to: u32, limit: Option<u32>); }
     struct_parameter { fn find(&self, from: u32, to: u32, page: Page); }
     required_parameter { fn find(&self, from: u32, to: u32, limit: u32); }
+    optional_end { fn find(&self, from: u32, to: Option<u32>); }
+    takes_two { fn sort(&self, order: Two); }
+    takes_three { fn sort(&self, order: Three); }
     parameter_renamed { fn find(&self, start: u32, to: u32); }
     swapped { fn find(&self, to: u32, from: u32); }
     two_methods { fn find(&self, from: u32, to: u32); fn count(&self) -> u32; }
@@ -73,7 +89,12 @@ const CASES: &[Case] = &[
     ("reorder fields", states::VERSION.check, states_reordered::VERSION.check, &[]),
     ("add a field that has", plain::VERSION.check, with_default::VERSION.check, &[]),
     ("add a field that has", plain::VERSION.check, with_option::VERSION.check, &[]),
-    ("add a field with a default at", states::VERSION.check, longer_variant::VERSION.check, &[]),
+    (
+        "add a field with a default at",
+        states::VERSION.check,
+        longer_variant::VERSION.check,
+        &["old gRPC and HTTP clients", "State::Paid"],
+    ),
     (
         "add a field without",
         plain::VERSION.check,
@@ -108,9 +129,16 @@ const CASES: &[Case] = &[
     ("rename a field", with_option::VERSION.check, option_renamed::VERSION.check, &["`note`", "`#[serde(rename)]`"]),
     ("rename a field", states::VERSION.check, state_with_alias::VERSION.check, &[]),
     ("rename a field", states::VERSION.check, state_renamed::VERSION.check, &["State::Open", "`#[serde(rename)]`"]),
-    ("add a variant", states::VERSION.check, more_states::VERSION.check, &[]),
+    (
+        "add a variant",
+        states::VERSION.check,
+        more_states::VERSION.check,
+        &[OLD_CLIENTS, "State::Lost", "`#[serde(other)]`"],
+    ),
+    ("add a variant", takes_two, takes_three, &[]),
     ("add a variant", more_states::VERSION.check, states::VERSION.check, &[OLD_CLIENTS, "State::Lost"]),
-    ("make a field an", plain::VERSION.check, optional_name::VERSION.check, &[]),
+    ("make a field an", plain::VERSION.check, optional_name::VERSION.check, &[OLD_CLIENTS, "in the result"]),
+    ("make a field an", first, optional_end, &[]),
     ("make a field an", optional_name::VERSION.check, plain::VERSION.check, &[OLD_CLIENTS, "Item.name"]),
     ("widen an integer", plain::VERSION.check, wider::VERSION.check, &[NEW_CLIENTS, "Item.id"]),
     ("add a parameter", first, optional_parameter, &[]),

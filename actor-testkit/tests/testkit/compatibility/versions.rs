@@ -17,6 +17,8 @@ pub(super) struct Version {
     pub(super) serve: fn(&Node),
     /// Sends values from a client to a server. Returns `false` if this version cannot make one, or if a call fails.
     pub(super) call: for<'a> fn(&'a Node, &'a Node, &'a [Value]) -> BoxFuture<'a, bool>,
+    /// Fetches all samples of a server. Returns `false` if the call fails.
+    pub(super) fetch: for<'a> fn(&'a Node, &'a Node) -> BoxFuture<'a, bool>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -46,6 +48,11 @@ macro_rules! versions {
                 fn echo(&self, items: Vec<$ty>) -> Vec<$ty> {
                     items
                 }
+
+                #[distributed]
+                fn samples(&self) -> Vec<$ty> {
+                    serde_json::from_value(json!($samples)).unwrap()
+                }
             }
 
             pub(in super::super) const VERSION: Version = Version {
@@ -57,6 +64,10 @@ macro_rules! versions {
                     let echo: ActorRef<Echo> = client.service(server.address(), "echo").unwrap();
                     let Ok(items) = serde_json::from_value(values.into()) else { return false };
                     echo.echo(items).await.is_ok()
+                }),
+                fetch: |client, server| Box::pin(async move {
+                    let echo: ActorRef<Echo> = client.service(server.address(), "echo").unwrap();
+                    echo.samples().await.is_ok()
                 }),
             };
         })*

@@ -36,6 +36,8 @@ pub enum Cure {
     MoveField,
     /// Keep the variant, or its former name.
     KeepVariant,
+    /// Let the readers accept unknown variants before a new one is sent.
+    OpenEnum,
     /// Make the parameter an `Option`.
     OptionalParameter,
     /// Keep the parameters in their order.
@@ -86,7 +88,7 @@ pub(super) enum Chance {
     /// A value that cannot be read would fail after its method has run. So a variant that cannot be read refuses all calls.
     Last,
     NotLast,
-    /// The value is stored, so its writer cannot be corrected. A field that may have been renamed gets its default.
+    /// The value is a stored result, so its writer cannot be corrected. A field that may have been renamed gets its default.
     Stored,
     /// Like `Last`, and each value of the writer has to be readable, also with any variant and with `None`.
     #[cfg_attr(not(feature = "interface-text"), allow(dead_code, reason = "only tests ask that much"))]
@@ -94,15 +96,26 @@ pub(super) enum Chance {
     /// Like `EveryValue`, for the state of an entity. A store's reader does not bridge the length of a tuple as a node does.
     #[cfg_attr(not(feature = "interface-text"), allow(dead_code, reason = "only tests compare states"))]
     EveryState,
+    /// Like `EveryState`, for a state that other versions have followed. They may have replaced any of its fields.
+    #[cfg_attr(not(feature = "interface-text"), allow(dead_code, reason = "only tests compare states"))]
+    EarlierState,
+    /// Like `Last`, for the clients of a gateway, whose messages depend on the length of a tuple.
+    #[cfg_attr(not(feature = "interface-text"), allow(dead_code, reason = "only tests ask that much"))]
+    Gateway,
 }
 
 impl Chance {
     fn is_last(self) -> bool {
-        self == Self::Last || self.needs_every_value()
+        !matches!(self, Self::NotLast | Self::Stored)
     }
 
     fn needs_every_value(self) -> bool {
-        matches!(self, Self::EveryValue | Self::EveryState)
+        matches!(self, Self::EveryValue | Self::EveryState | Self::EarlierState)
+    }
+
+    /// Returns `true` if the reader can pass over the last fields of a tuple, and read a single value as its first one.
+    fn bridges_tuples(self) -> bool {
+        !matches!(self, Self::EveryState | Self::EarlierState | Self::Gateway)
     }
 }
 
@@ -268,7 +281,7 @@ impl Comparison<'_> {
         let is_named = self.writer.has(at_writer, Quirk::AsksAlways) || self.reader.has(at_reader, Quirk::AsksAlways);
         // Without its notes, fewer changes are known to be safe for the reader.
         let has_notes = self.reader.notes.is_some();
-        let bridges_tuples = has_notes && self.chance != Chance::EveryState;
+        let bridges_tuples = has_notes && self.chance.bridges_tuples();
         match (writer, reader) {
             _ if self.writer.has_note(at_writer, &Note::Entries)
                 && !self.reader.has_note(at_reader, &Note::Entries) =>
@@ -276,6 +289,13 @@ impl Comparison<'_> {
                 Err(Mismatch::new(path, "a `Table` or a `Log` cannot be read as another type"))
             }
             (Shape::Opaque(theirs), Shape::Opaque(ours)) if theirs == ours && is_named => Ok(()),
+            (Shape::Opaque(theirs), Shape::Opaque(ours))
+                if theirs != ours && self.chance.needs_every_value() && self.may_be_the_same(at_writer, at_reader) =>
+            {
+                let why =
+                    format!("the peer has `{theirs}` and this program `{ours}`, whose structures cannot be compared");
+                Err(Mismatch::new(path, why))
+            }
             (Shape::Opaque(_), _) | (_, Shape::Opaque(_)) if self.may_be_the_same(at_writer, at_reader) => {
                 self.leave_unchecked(at_writer, path)
             }
@@ -305,7 +325,9 @@ impl Comparison<'_> {
             (Shape::Tuple(theirs), Shape::Tuple(ours)) => {
                 let is_longer =
                     bridges_tuples && theirs.len() > ours.len() && self.writer.may_end_at(at_writer, ours.len());
-                let is_shorter = theirs.len() < ours.len() && self.reader.may_end_at(at_reader, theirs.len());
+                let is_shorter = self.chance != Chance::Gateway
+                    && theirs.len() < ours.len()
+                    && self.reader.may_end_at(at_reader, theirs.len());
                 if theirs.len() != ours.len() && !is_longer && !is_shorter {
                     return Err(other_type(writer, reader, path));
                 }
@@ -355,7 +377,7 @@ impl Comparison<'_> {
                 self.compare(writer.part(0), at_reader, path)
             }
             (_, Shape::Tuple(_))
-                if self.chance != Chance::EveryState && is_first_of(self.reader, at_reader, self.writer, writer) =>
+                if self.chance.bridges_tuples() && is_first_of(self.reader, at_reader, self.writer, writer) =>
             {
                 self.note(at_writer, |part| {
                     part.is_alone = true;
@@ -457,7 +479,7 @@ impl Comparison<'_> {
             }
             _ => false,
         };
-        if theirs.is_empty() || ours.is_empty() || has_common || is_related {
+        if theirs.is_empty() || ours.is_empty() || has_common || is_related || self.chance == Chance::EarlierState {
             Ok(())
         } else {
             Err(other_type(self.writer.shape(writer), reader, path))
@@ -467,10 +489,12 @@ impl Comparison<'_> {
     /// Fails if each version of a struct has a field that the other lacks. If the two are one field with a new name,
     /// its value would be lost.
     fn refuse_renaming(&self, theirs: &[Member], ours: &[Member], path: &str) -> Result<(), Mismatch> {
-        let lost = theirs.iter().find(|field| common(ours, field).is_none());
+        let is_removed =
+            |field: &Member| field.names().any(|name| self.writer.has_note(0, &Note::Removed(name.into())));
+        let lost = theirs.iter().find(|field| common(ours, field).is_none() && !is_removed(field));
         let absent = ours.iter().find(|field| common(theirs, field).is_none());
         match (lost, absent) {
-            (Some(lost), Some(absent)) if self.chance != Chance::Stored => {
+            (Some(lost), Some(absent)) if !matches!(self.chance, Chance::Stored | Chance::EarlierState) => {
                 Err(Mismatch::new(path, may_be_renamed(lost.name(), absent.name())).cured_by(Cure::KeepField))
             }
             _ => Ok(()),

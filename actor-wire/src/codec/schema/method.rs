@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     Mismatch, Schema,
     compare::{Chance, Cure, compare},
+    notes::Note,
     shape::Shape,
 };
 use crate::{
@@ -296,12 +297,22 @@ impl MethodSchema {
         self.arguments(caller, Chance::NotLast)
     }
 
-    /// Like [`accept`](Self::accept), for stored arguments. A field that may have been renamed gets its default.
+    /// Compares this version of a method with the one in which a post has stored its arguments.
     ///
     /// # Errors
     /// If this program cannot read the caller's arguments.
     pub fn accept_arguments(&self, caller: &Self) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
-        self.arguments(caller, Chance::Stored)
+        self.arguments(caller, Chance::NotLast)
+    }
+
+    /// Notes that the arguments' fields of this name were removed on purpose, so that a reader does not take them for
+    /// renamed ones.
+    pub fn note_removed(&mut self, field: &str) {
+        for (_, parameter) in &mut self.parameters {
+            if let Some(notes) = &mut parameter.notes {
+                notes.push((0, Note::Removed(field.into())));
+            }
+        }
     }
 
     pub(super) fn arguments(&self, caller: &Self, chance: Chance) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {

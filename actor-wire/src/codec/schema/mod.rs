@@ -16,6 +16,8 @@ mod method;
 mod notes;
 mod read;
 mod shape;
+#[cfg(feature = "stored-names")]
+pub(super) mod stored_names;
 mod stream_search;
 #[cfg(test)]
 mod tests;

@@ -31,6 +31,12 @@ pub(super) enum Note {
     Open,
     /// The map or the list is a `Table` or a `Log` in the state of an entity.
     Entries,
+    /// In the state of an entity, this is the name that a field or a variant with aliases is written under.
+    Own(Box<str>),
+    /// In the state of an entity, no value could be made up for this field. So its name may be an alias of another such field.
+    Unread(Box<str>),
+    /// In the arguments of a post, fields of this name were removed on purpose. It is a note on the whole value.
+    Removed(Box<str>),
 }
 
 impl Note {
@@ -43,9 +49,9 @@ impl Note {
         }
     }
 
-    /// Returns `false` for the notes that only the test for compatibility reads.
+    /// Returns `false` for the notes that only the comparison of programs reads.
     fn travels(&self) -> bool {
-        !matches!(self, Self::Unsure(_) | Self::Open | Self::Entries)
+        !matches!(self, Self::Unsure(_) | Self::Open | Self::Entries | Self::Own(_) | Self::Unread(_))
     }
 
     /// Returns the kind of the note and its content, which travel as the names of a field.
@@ -60,6 +66,9 @@ impl Note {
             Self::Unsure(field) => vec!["u".into(), field.clone()],
             Self::Open => vec!["p".into()],
             Self::Entries => vec!["e".into()],
+            Self::Own(name) => vec!["w".into(), name.clone()],
+            Self::Unread(field) => vec!["d".into(), field.clone()],
+            Self::Removed(field) => vec!["x".into(), field.clone()],
         }
     }
 
@@ -74,6 +83,9 @@ impl Note {
             ["u", field] => Self::Unsure(field.into()),
             ["p"] => Self::Open,
             ["e"] => Self::Entries,
+            ["w", name] => Self::Own(name.into()),
+            ["d", field] => Self::Unread(field.into()),
+            ["x", field] => Self::Removed(field.into()),
             _ => return None,
         })
     }

@@ -3,9 +3,12 @@
 use std::{collections::HashSet, fmt};
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{notes::Note, trace::panic_hook::quiet};
+use super::{
+    notes::Note,
+    trace::{panic_hook::quiet, trace_for_store},
+};
 use crate::{
     assumptions::type_names,
     codec::{
@@ -154,6 +157,13 @@ impl Schema {
     #[must_use]
     pub fn opaque<T: ?Sized>() -> Self {
         Self::of(vec![Shape::opaque(std::any::type_name::<T>())])
+    }
+
+    /// Describes the state of an entity, with the defaults and the aliases of its fields. Needs the scope of a
+    /// [`DecodeContext`] if the state has references.
+    #[must_use]
+    pub fn of_state<T: Serialize + DeserializeOwned + 'static>() -> Self {
+        trace_for_store(UserType::of::<T>())
     }
 
     pub(super) fn of(nodes: Vec<Shape>) -> Self {

@@ -17,7 +17,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{
     entry::{self, Marker},
     plain,
-    scope::{self, Scope},
+    scope::{self, Origin, Scope},
 };
 use crate::{
     Edit,
@@ -43,6 +43,7 @@ pub(super) struct Former {
 impl Entries<'_> {
     pub(super) fn read_line<T: DeserializeOwned>(&mut self, slot: u64, line: &Bytes) -> Result<T, Box<str>> {
         let (read, has_unread) = plain::reading(line.clone(), line.clone(), || decode(line))?;
+        self.check_spelling::<T>(line, has_unread)?;
         self.was_read(slot, line, has_unread);
         Ok(read)
     }
@@ -52,9 +53,11 @@ impl Entries<'_> {
         slot: u64,
         pair: &Bytes,
     ) -> Result<(K, V), Box<str>> {
-        let (stored_key, value) = entry::split_pair(pair).ok_or("an entry is damaged")?;
+        let (stored_key, stored_value) = entry::split_pair(pair).ok_or("an entry is damaged")?;
         let (key, key_has_unread) = decode(stored_key)?;
-        let (value, has_unread) = plain::reading(pair.clone(), pair.slice_ref(stored_key), || decode(value))?;
+        let (value, has_unread) = plain::reading(pair.clone(), pair.slice_ref(stored_key), || decode(stored_value))?;
+        self.check_spelling::<K>(stored_key, key_has_unread)?;
+        self.check_spelling::<V>(stored_value, has_unread)?;
         self.was_read(slot, pair, has_unread || key_has_unread);
         Ok((key, value))
     }
@@ -198,6 +201,12 @@ impl Entries<'_> {
     /// Returns the keys that these slots have in the scope's maps, which all collections of the state share.
     fn slots(&self, slots: Range<u64>) -> Range<(u64, u64)> {
         (self.number, slots.start)..(self.number, slots.end)
+    }
+
+    /// Refuses an imported key, value or line with a misspelt field.
+    fn check_spelling<T: DeserializeOwned>(&self, record: &[u8], has_unread: bool) -> Result<(), Box<str>> {
+        let (true, Origin::Import { excused }) = (has_unread, &self.scope.origin) else { return Ok(()) };
+        record::check_spelling::<T>(record, excused, &context()).map_err(|why| format!("in an entry, {why}").into())
     }
 
     /// Remembers an entry that may have unknown fields, and notes whether the next change has to write it again.

@@ -51,6 +51,16 @@ pub(crate) struct Upgrade<'a> {
     /// The fields that need not be kept.
     pub(crate) removed: &'a [Box<str>],
     pub(crate) migrates: bool,
+    pub(crate) origin: &'a Origin,
+}
+
+/// Where a state comes from.
+#[derive(Clone, Default)]
+pub(crate) enum Origin {
+    #[default]
+    Store,
+    /// An operator may have edited it, so an unknown field may be a misspelt one. The `excused` names are known to be others.
+    Import { excused: Vec<Box<str>> },
 }
 
 #[derive(Default)]
@@ -59,6 +69,7 @@ pub(super) struct Scope {
     /// See [`Upgrade`].
     pub(super) removed: Vec<Box<str>>,
     pub(super) migrates: bool,
+    pub(super) origin: Origin,
     mode: Mode,
     /// The stored marks of runs, by their logs and starts.
     pub(super) runs: BTreeMap<(u64, u64), u32>,
@@ -92,7 +103,7 @@ pub(crate) fn loading<A>(
     record: &Bytes,
     numbers: &[u64],
     entries: impl IntoIterator<Item = (Bytes, Bytes)>,
-    Upgrade { removed, migrates }: Upgrade<'_>,
+    Upgrade { removed, migrates, origin }: Upgrade<'_>,
     read: impl FnOnce() -> Result<(A, Notes), Box<str>>,
 ) -> Result<(A, Notes), Box<str>> {
     let known = KnownTables {
@@ -106,7 +117,12 @@ pub(crate) fn loading<A>(
         runs.extend(entry::parse_run(&key, &value));
         stored.extend(entry::parse_key(&key).map(|key| (key, value)));
     }
-    let scope = Scope { runs, migrates, ..Scope::new(known, removed, Mode::Loading(stored.into_iter().collect())) };
+    let scope = Scope {
+        runs,
+        migrates,
+        origin: origin.clone(),
+        ..Scope::new(known, removed, Mode::Loading(stored.into_iter().collect()))
+    };
     let (read, scope) = plain::reading(record.clone(), Bytes::new(), || scope.run(read));
     let (state, mut notes) = read?;
     if let Some(Scope { mut known, has_plain, .. }) = scope {
@@ -171,7 +187,7 @@ pub(super) fn found_plain() {
 }
 
 /// Runs `read`, in which each marker is read as an empty stand-in, and is written back as it was.
-pub(super) fn with_stand_ins<R>(read: impl FnOnce() -> R) -> R {
+pub(crate) fn with_stand_ins<R>(read: impl FnOnce() -> R) -> R {
     Scope::new(KnownTables::default(), &[], Mode::Looking).run(read).0
 }
 

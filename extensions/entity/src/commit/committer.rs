@@ -21,6 +21,7 @@ use tokio::{
 use crate::{
     Change, Claim, Claimed, DuePage, Edit, EntityId, Epoch, Placement, Record, Saved, StateStore, StoreError,
     commit::{
+        admission::Admission,
         batches::{Batch, Batches, LENGTH_MAX},
         kinds::OWN_KINDS,
         queue::{Claiming, LOCKED_PAUSE, Queue},
@@ -56,6 +57,7 @@ pub(crate) struct Committer<S: ActorSystem> {
     owner: NodeId,
     pub(super) system: S,
     placement: Arc<dyn Placement>,
+    pub(crate) admission: Admission,
     pub(crate) meter: StoreMeter,
     pub(crate) watched: Watched,
     /// Time limit for each request to the store.
@@ -79,12 +81,14 @@ impl<S: ActorSystem> Committer<S> {
         placement: Arc<dyn Placement>,
         timeout: Duration,
         alarm: Alarm,
+        admission: Admission,
     ) -> Arc<Self> {
         Arc::new(Self {
             store: Mutex::new(store),
             owner,
             system,
             placement,
+            admission,
             meter: StoreMeter::new(),
             watched: Watched::default(),
             timeout,
@@ -279,15 +283,17 @@ impl<S: ActorSystem> Committer<S> {
         Ok(true)
     }
 
-    /// Checks that the store can be written, with a row that is no entity's.
+    /// Checks that the store can be written, with a row that is no entity's, and that it admits this program.
     pub(crate) async fn probe(&self) -> Result<(), StoreError> {
         let Some(_running) = self.unless_ending().await else { return Ok(()) };
         let probed = self.write_own("probe", |_| Some(Bytes::from_static(b"probe"))).await;
         // A store that names a locked row works.
-        match probed {
-            Err(error) if error.locked().is_some_and(|rows| !rows.is_empty()) => Ok(()),
-            probed => probed,
+        if let Err(error) = probed
+            && error.locked().is_none_or(<[_]>::is_empty)
+        {
+            return Err(error);
         }
+        self.admission.record(self).await
     }
 
     /// Takes over a row that the library keeps for itself, and writes what `change` makes of its bytes. Writes nothing

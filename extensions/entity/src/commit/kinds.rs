@@ -10,7 +10,7 @@ use crate::{KeyRange, StoreError, commit::committer::Committer};
 const PERIOD: Duration = Duration::from_hours(1);
 const PAUSE_AFTER_ERROR: Duration = Duration::from_mins(1);
 /// What the kinds of the library's own rows begin with. No type has such a name by default.
-pub(crate) const OWN_KINDS: &str = "distributed-actor";
+pub const OWN_KINDS: &str = "distributed-actor";
 
 /// Lists the kinds for the host of `kind`, at once and then regularly. Ends with the committer.
 pub(crate) async fn list_kinds_regularly<S: ActorSystem>(committer: Weak<Committer<S>>, kind: &str) {

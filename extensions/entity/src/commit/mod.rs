@@ -1,5 +1,6 @@
 //! The requests of a host to its store.
 
+pub(crate) mod admission;
 pub(crate) mod batches;
 pub(crate) mod committer;
 pub(crate) mod kinds;

@@ -52,7 +52,11 @@ impl<S: ActorSystem> Committer<S> {
         if let Some(row) = saving.last() {
             self.lock().saved = Arc::downgrade(&row.activation);
         }
-        self.write_all(saving, postponed).await;
+        let admitted = if saving.is_empty() { Ok(()) } else { self.admission.record(self).await };
+        match admitted {
+            Ok(()) => self.write_all(saving, postponed).await,
+            Err(error) => self.lose_all(saving, &error, Outcome::NotExecuted),
+        }
         self.confirm_all(unconfirmed).await;
     }
 

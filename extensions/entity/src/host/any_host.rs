@@ -15,6 +15,19 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
         self.kind() == kind
     }
 
+    /// Compares the type of a host that has not started with the programs that its store has recorded. The error says why
+    /// this program is refused. A store that is down refuses none.
+    #[doc(hidden)]
+    fn compare_program(&self) -> BoxFuture<'_, Result<(), Box<str>>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Records this program in the store, and starts the host's background work. Fails like `compare_program`.
+    #[doc(hidden)]
+    fn start(&self) -> BoxFuture<'_, Result<(), Box<str>>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
     /// Returns the entity with this key, whether it is loaded or not. Returns `None` only while the host is dropped.
     fn entity(&self, key: &str) -> Option<AnyLocal<S>>;
 

@@ -19,7 +19,7 @@ use crate::{
     EntityId, Epoch, Record, StoreError,
     collections::{
         plain::creating,
-        scope::{self, TableChanges, Upgrade},
+        scope::{self, Origin, TableChanges, Upgrade},
     },
     host::{
         Entity, HostCore, Loaded,
@@ -97,14 +97,24 @@ impl<S: ActorSystem> HostCore<S> {
         state: Option<&Record>,
         tables: &Tables,
         entries: Vec<(Bytes, Bytes)>,
+        origin: &Origin,
     ) -> Result<(AnyState, Notes), Box<str>> {
         let entries = tables.inside.as_ref().map_or(entries, |inside| inside.clone().into_iter().collect());
         // This runs the user's `Default` and `Deserialize`.
         let read = catch_panic(|| match state {
             Some(Record { bytes, version, .. }) => {
                 let settings = &self.settings;
-                let upgrade = Upgrade { removed: &settings.removed_fields, migrates: *version != settings.version };
-                let decode = || self.ty.decode(bytes, *version, settings, &self.context);
+                let removed = &settings.removed_fields;
+                let upgrade = Upgrade { removed, migrates: *version != settings.version, origin };
+                let decode = || {
+                    let (state, notes) = self.ty.decode(bytes, *version, settings, &self.context)?;
+                    if let Origin::Import { excused } = origin {
+                        let check = self.ty.check_spelling(*version, settings);
+                        scope::with_stand_ins(|| check(bytes, excused, &self.context))?;
+                        notes.check_spelling()?;
+                    }
+                    Ok((state, notes))
+                };
                 let read = scope::loading(bytes, &tables.numbers, entries, upgrade, decode);
                 read.map_err(|why| format!("its state has version {version} and cannot be read: {why}").into())
             }
@@ -146,7 +156,8 @@ impl<S: ActorSystem> HostCore<S> {
         drop(failed);
         let no_tables = Tables::default();
         let kept = if has_expired { None } else { state.as_ref() };
-        let (actor, notes) = self.read(kept, ledger.as_ref().map_or(&no_tables, |ledger| &ledger.tables), entries)?;
+        let tables = ledger.as_ref().map_or(&no_tables, |ledger| &ledger.tables);
+        let (actor, notes) = self.read(kept, tables, entries, &Origin::Store)?;
         let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), rules));
         if let Some(open) = &mut ledger {
             open.table_entries = table_entries;

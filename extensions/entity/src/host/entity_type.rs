@@ -4,7 +4,7 @@ use std::{any::Any, sync::Arc, time::SystemTime};
 
 use actor_core::{
     ActorId, ActorSystem, AnyLocal, BoxFuture, DecodeContext, DistributedActor, HeldReply, Local, OnceId, PostMark,
-    Presence, Signature, Storage, SystemError, spawn_stored,
+    Presence, Schema, Signature, Storage, SystemError, spawn_stored,
 };
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
@@ -13,7 +13,8 @@ use crate::{
     Entities,
     host::{
         Entity,
-        options::{Migration, Settings},
+        options::{CheckSpelling, Migration, Settings},
+        programs::Program,
     },
     kind_of,
     ledger::posts::courier::CallReply,
@@ -29,6 +30,10 @@ type TakeReminder = Box<dyn FnOnce() -> Option<Box<str>> + Send>;
 pub(crate) trait EntityType<S: ActorSystem>: Send + Sync {
     fn kind(&self) -> &'static str;
     fn has_on_reminder(&self) -> bool;
+    /// Traces the state and the old types of its migrations. Needs the scope of a `DecodeContext`.
+    fn program(&self, settings: &Settings) -> Program;
+    /// Returns the function that looks for misspelt fields in a state of this version.
+    fn check_spelling(&self, version: u32, settings: &Settings) -> CheckSpelling;
 
     /// Returns the default state.
     fn create(&self) -> AnyState;
@@ -60,7 +65,13 @@ pub(crate) trait EntityType<S: ActorSystem>: Send + Sync {
 }
 
 struct Typed<A> {
-    migrations: Vec<(u32, Migration<A>)>,
+    migrations: Vec<Migration<A>>,
+}
+
+impl<A> Typed<A> {
+    fn migration(&self, from: u32) -> Option<&Migration<A>> {
+        self.migrations.iter().rfind(|migration| migration.from == from)
+    }
 }
 
 /// Splits the options of a type into the part that depends on the type, and the settings that do not.
@@ -85,6 +96,21 @@ where
         A::HAS_ON_REMINDER
     }
 
+    fn program(&self, settings: &Settings) -> Program {
+        let mut migrations = Vec::new();
+        for migration in &self.migrations {
+            migrations.push((migration.from, (migration.schema)()));
+        }
+        Program::new(settings.version, Schema::of_state::<A>(), &settings.removed_fields, migrations)
+    }
+
+    fn check_spelling(&self, version: u32, settings: &Settings) -> CheckSpelling {
+        match self.migration(version) {
+            Some(migration) if version != settings.version => migration.check_spelling,
+            _ => record::check_spelling::<A>,
+        }
+    }
+
     fn create(&self) -> AnyState {
         Box::new(A::default())
     }
@@ -96,9 +122,9 @@ where
         settings: &Settings,
         context: &DecodeContext,
     ) -> Result<(AnyState, Notes), Box<str>> {
-        let (state, notes) = match self.migrations.iter().rfind(|(from, _)| *from == version) {
+        let (state, notes) = match self.migration(version) {
             _ if version == settings.version => record::decode::<A>(bytes, &settings.removed_fields, context),
-            Some((_, migrate)) => migrate(bytes, context),
+            Some(migration) => (migration.convert)(bytes, context),
             None => Err(format!("this program reads version {}", settings.version).into()),
         }?;
         Ok((Box::new(state), notes))

@@ -8,6 +8,7 @@ pub(crate) mod gates;
 pub(crate) mod loaded;
 pub(crate) mod options;
 pub(crate) mod placement;
+pub(crate) mod programs;
 pub(crate) mod report;
 pub(crate) mod typed;
 
@@ -35,7 +36,10 @@ use tokio::{
 use crate::{
     Claim, Claimed, Delivery, EntityId, EntityReport, Epoch, KeyRange, OpenPost, Placement, Receipt, Record, RunPost,
     StoreError, StoreReport,
-    commit::{committer::Committer, kinds::list_kinds_regularly, probe::StoreProbe, sweep::sweep_regularly},
+    commit::{
+        admission::Admission, committer::Committer, kinds::list_kinds_regularly, probe::StoreProbe,
+        sweep::sweep_regularly,
+    },
     host::{
         activation::Activation,
         any_host::AnyHost,
@@ -107,6 +111,8 @@ impl<S: ActorSystem> HostCore<S> {
         if !is_shared {
             settings.stale_max = Duration::MAX;
         }
+        let context = DecodeContext::new(system.clone());
+        let program = context.scope(|| ty.program(&settings));
         let committer = Committer::new(
             settings.store.take(),
             node,
@@ -114,6 +120,7 @@ impl<S: ActorSystem> HostCore<S> {
             placement.clone(),
             settings.store_timeout,
             Alarm::new(settings.clock_ahead),
+            Admission::new(kind, program),
         );
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let lifetime = settings.expire_after.map(milliseconds);
@@ -131,11 +138,18 @@ impl<S: ActorSystem> HostCore<S> {
         Arc::new_cyclic(|me| Self {
             me: me.clone(),
             kind: kind.into(),
-            context: DecodeContext::new(system.clone()),
-            courier: Courier::new(system.clone(), placement.clone(), committer.clone(), ty.call_reply(), {
-                let me: Weak<Self> = me.clone();
-                Box::new(move |key| me.upgrade()?.known(key)?.0.activation())
-            }),
+            context,
+            courier: Courier::new(
+                system.clone(),
+                placement.clone(),
+                committer.clone(),
+                ty.call_reply(),
+                &settings.removed_fields,
+                {
+                    let me: Weak<Self> = me.clone();
+                    Box::new(move |key| me.upgrade()?.known(key)?.0.activation())
+                },
+            ),
             system,
             ty,
             settings,
@@ -153,6 +167,12 @@ impl<S: ActorSystem> HostCore<S> {
         })
     }
 
+    /// Starts the background work: waking due entities, and correcting wrong due times.
+    pub(crate) fn start_work(self: &Arc<Self>) {
+        self.wake_due();
+        self.correct_due_times();
+    }
+
     /// Returns the actor of an entity, and creates it if no reference to it exists. Does not load the state.
     fn find(&self, key: &str) -> Option<AnyLocal<S>> {
         let actor_id = actor_id(&self.kind, key);
@@ -168,8 +188,9 @@ impl<S: ActorSystem> HostCore<S> {
     }
 
     /// Makes this node the owner of an entity, and reads its state. A former owner is asked to let go of the entity,
-    /// and is replaced anyway after `LET_GO_TIME_MAX`.
+    /// and is replaced anyway after `LET_GO_TIME_MAX`. Fails if this program must not use the states of its type.
     pub(crate) async fn claim(&self, id: &EntityId) -> Result<(Epoch, Option<Record>, Option<RowVersion>), StoreError> {
+        self.committer.admission.admit(&self.committer).await.inspect_err(|_| self.watch_store())?;
         let mut replaces = None;
         let mut pauses = PAUSES;
         let patience_ends = Instant::now() + LET_GO_TIME_MAX;
@@ -360,6 +381,31 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
         *self.kind == *kind || self.settings.former_kinds.contains(&kind)
     }
 
+    fn compare_program(&self) -> BoxFuture<'_, Result<(), Box<str>>> {
+        Box::pin(async {
+            let admission = &self.committer.admission;
+            admission.compare(&self.committer).await;
+            admission.refusal().map_or(Ok(()), Err)
+        })
+    }
+
+    fn start(&self) -> BoxFuture<'_, Result<(), Box<str>>> {
+        Box::pin(async {
+            let admission = &self.committer.admission;
+            // The start waits for a store that is down only once. The probe admits the program when the store is back.
+            if admission.lacks_store() || admission.record(&self.committer).await.is_err() {
+                self.watch_store();
+            }
+            if let Some(why) = admission.refusal() {
+                return Err(why);
+            }
+            if let Some(me) = self.me.upgrade() {
+                me.start_work();
+            }
+            Ok(())
+        })
+    }
+
     fn entity(&self, key: &str) -> Option<AnyLocal<S>> {
         self.find(key)
     }
@@ -381,7 +427,8 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
         let failing_posts = self.courier.failures.report();
         let damage = self.committer.damage();
         let unhandled_reminders = self.alarm().stuck.unhandled(self.alarm().now());
-        StoreReport { failing_posts, damage, unhandled_reminders, ..self.committer.meter.report() }
+        let refusal = self.committer.admission.refusal();
+        StoreReport { failing_posts, damage, refusal, unhandled_reminders, ..self.committer.meter.report() }
     }
 
     fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
@@ -446,7 +493,8 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
     ) -> BoxFuture<'a, Result<Receipt, SystemError>> {
         Box::pin(async move {
             let entity = self.with_actor(key).ok_or(SystemError::ShuttingDown)?;
-            receive(&entity, &self.committer, delivery, &|attempt| run(&entity.1, attempt)).await
+            let delivery = delivery.with_removed(&self.settings.removed_fields);
+            receive(&entity, &self.committer, &delivery, &|attempt| run(&entity.1, attempt)).await
         })
     }
 

@@ -2,11 +2,12 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use actor_core::DecodeContext;
+use actor_core::{DecodeContext, Schema};
 use serde::de::DeserializeOwned;
 
 use crate::{
     StateStore,
+    host::programs::OnlyRead,
     record::{self, Notes},
 };
 
@@ -37,6 +38,29 @@ use crate::{
 /// - a `Streaming`;
 /// - a value that is nested more than 8,192 levels deep.
 ///
+/// # Changes of the type
+/// The store has one row for each type, with the names of the fields in each program that has hosted it. A node compares
+/// its type with that row when it starts. The first start only records the names, and so does a rollback to a program that
+/// has started before. Any other start fails if:
+///
+/// - a struct has lost a field of the latest program and has gained another one, or a field has moved to another struct;
+/// - a field is written under a name that an earlier program does not read, as after a renaming with `alias`;
+/// - a field or a variant has lost an alias;
+/// - the old type of a [migration](Self::migrate) lacks a name that the latest program of its version had.
+///
+/// A name in [`remove_field`](Self::remove_field) is not missed. The variants of an enum with `#[serde(other)]` count as
+/// fields. The latest program is the one that has started last. So after a rollback, the fields that it has taken away count
+/// as removed.
+///
+/// The node learns the names by giving sample values to `Deserialize`. Names that it cannot see count as unchanged:
+///
+/// - the names in a tagged or an untagged enum, in a `Via`, and in a struct that has a flattened field;
+/// - the alias of a field whose type accepts no sample value, such as a tagged enum;
+/// - the names behind such a type in a tuple, and in the values of a map with such keys.
+///
+/// If the store is down, the node waits for [one request](Self::store_timeout), and starts. It compares the type when the store
+/// is back, before it loads an entity. If it is refused then, it is not ready, and other hosts run its entities.
+///
 /// # Unknown fields
 /// A program keeps the stored fields that it does not know, because a newer program may have written them. If it
 /// changes the value that has such a field, the field is kept as follows:
@@ -51,10 +75,13 @@ use crate::{
 /// In two cases, the node cannot tell where the field belongs, so it refuses the change. One call removes the element
 /// that has the field, and adds another one. Or a call moves the value to another place without changing it. If a call
 /// both moves and changes the value, that counts as removing it, and the field is dropped.
+///
+/// The content of a `Via` follows only the rules of its own encoding. The store does not check its type, and prost drops the
+/// fields that it does not know.
 #[doc(alias("virtual_actor", "grain"))]
 pub struct Entities<A> {
     pub(crate) settings: Settings,
-    pub(super) migrations: Vec<(u32, Migration<A>)>,
+    pub(super) migrations: Vec<Migration<A>>,
 }
 
 /// The part of [`Entities`] that does not depend on the type.
@@ -72,12 +99,22 @@ pub(crate) struct Settings {
     pub(super) is_open_to_guests: bool,
     pub(super) guest_methods: Option<Vec<Box<str>>>,
     pub(super) version: u32,
-    pub(super) removed_fields: Vec<Box<str>>,
+    pub(crate) removed_fields: Vec<Box<str>>,
     /// The other kinds under which the host looks for states.
     pub(crate) former_kinds: Vec<&'static str>,
 }
 
-pub(super) type Migration<A> = Box<dyn Fn(&[u8], &DecodeContext) -> Result<(A, Notes), Box<str>> + Send + Sync>;
+/// Converts the states of another version.
+pub(super) struct Migration<A> {
+    pub(super) from: u32,
+    pub(super) convert: Convert<A>,
+    /// These two are for the old type.
+    pub(super) schema: fn() -> Schema,
+    pub(super) check_spelling: CheckSpelling,
+}
+
+type Convert<A> = Box<dyn Fn(&[u8], &DecodeContext) -> Result<(A, Notes), Box<str>> + Send + Sync>;
+pub(super) type CheckSpelling = fn(&[u8], &[Box<str>], &DecodeContext) -> Result<(), Box<str>>;
 
 impl<A> Entities<A> {
     /// Keeps entities in this store.
@@ -224,6 +261,10 @@ impl<A> Entities<A> {
     /// `name` is the name that the field was stored under, in the state or in any struct within it, also in its tables
     /// and logs. A struct that has a field of this name is not affected.
     ///
+    /// This also says that the field was not renamed. So a node starts although the struct has gained another field, and
+    /// the same holds for the arguments of pending posts that this type has sent or receives, outside of their opaque parts.
+    /// The name counts in every struct, so keep the call only while stored states have the field.
+    ///
     /// ```
     /// # use actor_entity::{Entities, MemoryStore};
     /// # #[derive(Default, serde::Serialize, serde::Deserialize)]
@@ -237,6 +278,10 @@ impl<A> Entities<A> {
     }
 
     /// Converts states that were stored with an older version. `Old` is the type as it was then.
+    ///
+    /// The node fails to start if `from` is the present [version](Self::version), or if `Old` lacks a field that the latest
+    /// program of that version had, unless that is [removed](Self::remove_field). A migration from a later version lets a
+    /// rollback read the states of that version.
     ///
     /// ```
     /// # use actor_entity::{Entities, MemoryStore};
@@ -258,11 +303,12 @@ impl<A> Entities<A> {
         from: u32,
         migrate: impl Fn(Old) -> A + Send + Sync + 'static,
     ) -> Self {
-        let migration: Migration<A> = Box::new(move |bytes, context| {
+        let convert: Convert<A> = Box::new(move |bytes, context| {
             let (old, notes) = record::decode_old(bytes, context)?;
             Ok((migrate(old), notes))
         });
-        self.migrations.push((from, migration));
+        let schema = Schema::of_state::<OnlyRead<Old>>;
+        self.migrations.push(Migration { from, convert, schema, check_spelling: record::check_spelling::<Old> });
         self
     }
 }

@@ -27,6 +27,8 @@ pub struct StoreReport {
     pub outage: Option<StoreError>,
     /// The damage that the store has seen in its data.
     pub damage: Option<StoreError>,
+    /// Why this program must not load the entities: its type would lose values that earlier programs have stored.
+    pub refusal: Option<Box<str>>,
     /// The number of requests in each latency bucket: see [`LATENCY_BOUNDS`].
     pub latencies: [u64; LATENCY_BUCKETS],
     /// The sum of all latencies, in seconds.

@@ -20,11 +20,16 @@ where
     A::System: ActorSystem<ActorId = ActorId>,
 {
     /// Creates the host of a type on `system`, which is known to the store as `node`.
+    ///
+    /// It compares the type with those of earlier programs before it loads its first entity.
     pub fn new(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Arc<Self> {
-        Arc::new(Self::start(system, node, options, placement))
+        let host = HostCore::new(system, node, erase(options), placement);
+        host.start_work();
+        Arc::new(Self(host))
     }
 
     /// Creates a host like [`new`](Self::new), without the methods that only pass calls on, which each type would compile.
+    /// It has to be [started](AnyHost::start).
     #[doc(hidden)]
     pub fn erased(
         system: &A::System,
@@ -32,15 +37,7 @@ where
         options: Entities<A>,
         placement: Arc<dyn Placement>,
     ) -> Arc<dyn AnyHost<A::System>> {
-        Self::start(system, node, options, placement).0
-    }
-
-    /// Creates the host, and starts its background work: waking due entities, and correcting wrong due times.
-    fn start(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Self {
-        let host = HostCore::new(system, node, erase(options), placement);
-        host.wake_due();
-        host.correct_due_times();
-        Self(host)
+        HostCore::new(system, node, erase(options), placement)
     }
 }
 

@@ -7,6 +7,7 @@ use crate::{
     Change, Claim, Claimed, Edit, EntityId, Epoch, Record, Saved, StateStore, StoreError,
     collections::scope::random,
     commit::{batches::LENGTH_MAX, kinds::OWN_KINDS},
+    host::programs::Programs,
     ledger::Ledger,
     operations::parts_of,
 };
@@ -14,9 +15,10 @@ use crate::{
 /// How many rows are claimed at once. Their records are in memory together.
 pub(super) const ROWS_MAX: usize = 256;
 
-/// Copies all entities of a store to another one, and returns how many rows the copy has.
+/// Copies all entities of a store to another one, and returns how many rows of entities the copy has.
 ///
 /// The copy has all types, with their tables and logs, reminders, open posts, idempotency keys and times of expiry.
+/// It also has the names of each type's fields, with which a node compares its own when it starts.
 /// Cursors stay valid. **Stop all nodes that use either store first**: the copy lacks what they change meanwhile.
 ///
 /// ```no_run
@@ -48,7 +50,10 @@ pub async fn copy_store(from: &dyn StateStore, to: &dyn StateStore) -> Result<u6
         if after.is_none() {
             return Ok(count);
         }
-        // The library's own rows, such as the one with which nodes test their store, are no entities.
+        for id in ids.iter().filter(|id| Programs::are_in(id)) {
+            copy_programs(from, to, owner, id).await?;
+        }
+        // The library's other rows, such as the one with which nodes test their store, are no entities.
         ids.retain(|id| id.kind() != OWN_KINDS);
         for ids in ids.chunks(ROWS_MAX) {
             let originals = take_over(from, owner, ids).await?;
@@ -60,6 +65,23 @@ pub async fn copy_store(from: &dyn StateStore, to: &dyn StateStore) -> Result<u6
             released?;
         }
     }
+}
+
+/// Copies the row of the programs that have hosted a type. It replaces that of the target, where a program may have started
+/// that could not read the copied states.
+async fn copy_programs(
+    from: &dyn StateStore,
+    to: &dyn StateStore,
+    owner: NodeId,
+    id: &EntityId,
+) -> Result<(), StoreError> {
+    let ids = std::slice::from_ref(id);
+    let original = take_over(from, owner, ids).await?.remove(0);
+    from.release(vec![(original.id, original.epoch)]).await?;
+    let Some(record) = original.record else { return Ok(()) };
+    let copy = take_over(to, owner, ids).await?.remove(0);
+    save(to, vec![Change { id: id.clone(), epoch: copy.epoch, record }]).await?;
+    to.release(vec![(copy.id, copy.epoch)]).await
 }
 
 /// Returns a random node id, under which a tool claims rows as if it were a node.

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     Change, Edit, EntityId, Epoch, KeyRange, Record, Saved, StoreError,
-    collections::entry::Marker,
+    collections::{entry::Marker, scope::Origin},
     commit::{batches::LENGTH_MAX, committer::EDITS_PER_LIMIT},
     host::{
         HostCore,
@@ -99,17 +99,29 @@ impl<S: ActorSystem> HostCore<S> {
         Ok(json)
     }
 
-    /// Replaces the entity's state with an export. Fails if the entity has run posts that the export does not know.
+    /// Replaces the entity's state with an export. Fails if the entity has run posts that the export does not know, or if
+    /// the export has expired and would delete its state.
     pub(crate) async fn import_state(&self, key: &str, json: &str) -> Result<(), SystemError> {
         let bad = |why| SystemError::BadArguments { method: "import_entity".into(), why };
         let rules = self.rules();
         // Checked first, so that a bad import does not disturb the entity.
         let Import { state, tables, edits, expires_at, posts } = from_json(json, rules.has_entry_store).map_err(bad)?;
         let entries = edits.iter().cloned().filter_map(Edit::into_entry).collect();
-        drop(self.read(state.as_ref(), &tables, entries).map_err(bad)?);
+        // An export also has the fields that the store keeps for other programs.
+        let admission = &self.committer().admission;
+        let id = EntityId::new(self.kind(), key);
+        admission.admit(self.committer()).await.map_err(|error| storage_error(&id, &error.to_string()))?;
+        let excused = [admission.foreign_names(), self.settings.removed_fields.clone()].concat();
+        drop(self.read(state.as_ref(), &tables, entries, &Origin::Import { excused }).map_err(bad)?);
         let row = self.take_row(key, SlowMethod::Ends).await?;
         let Contents { mut ledger, .. } = row.read().await?.unwrap_or_default();
         let has_state = row.state().is_some() && !rules.has_expired(&ledger);
+        if has_state && let Some(at) = expires_at.filter(|at| *at <= rules.now()) {
+            let why = format!(
+                "its `expires_at` of {at} has passed, so it would delete the entity: remove that field, or set a later time"
+            );
+            return Err(bad(why.into()));
+        }
         if has_state && !knows_received(posts.as_ref(), &ledger.marks) {
             return Err(bad(UNKNOWN_POSTS.into()));
         }

@@ -5,6 +5,9 @@
 //! the mark is the latest one.
 //!
 //! A claim imports the former row, and then deletes it. No row that a deleted entity could come back from may remain.
+//!
+//! A listing of keys may miss a state until it has moved. If a program hosts several instances of one generic type, the instance
+//! that it adds to its node first gets the old states.
 
 use std::{
     collections::HashSet,

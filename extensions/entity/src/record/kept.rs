@@ -18,6 +18,7 @@ use super::{
     item::Item,
     patch::{Element, EncodedField, MapPatch, Patch, would_lose},
     reader::{IgnoredKind, Unread},
+    spelling,
     survey::{Print, Survey, mix},
     writer::Written,
 };
@@ -36,6 +37,8 @@ pub(crate) struct UnknownFields {
     patch: Result<Patch, Fault>,
     /// How often the values with unknown fields occur in the state, by their prints.
     counts: HashMap<Print, usize>,
+    /// Set if a field that only an experiment has found looks like a misspelt one.
+    pub(super) misspelt: Option<Fault>,
 }
 
 /// A stored state, and what a program has made of it.
@@ -67,6 +70,7 @@ impl UnknownFields {
             removed: loaded.removed,
             doubts: BTreeMap::new(),
             unknown_groups: HashSet::new(),
+            misspelt: None,
         };
         let mut counts = HashMap::new();
         let patch = match known {
@@ -90,7 +94,13 @@ impl UnknownFields {
             Some(name) => Err(would_lose(name, "it writes the value that has it in another way")),
             None => Ok(patch?),
         };
-        Some(Box::new(Self { dialect: loaded.dialect, names: loaded.names.cloned(), patch, counts }))
+        Some(Box::new(Self {
+            dialect: loaded.dialect,
+            names: loaded.names.cloned(),
+            patch,
+            counts,
+            misspelt: search.misspelt,
+        }))
     }
 
     /// Returns the bytes of a state with the unknown fields in it.
@@ -116,6 +126,7 @@ struct Search<'a> {
     /// The stored values that may be unknown. Those of one field of one struct form a group.
     doubts: BTreeMap<Print, Vec<Range<usize>>>,
     unknown_groups: HashSet<Print>,
+    misspelt: Option<Fault>,
 }
 
 impl Search<'_> {
@@ -155,6 +166,7 @@ impl Search<'_> {
     fn compare_maps(&mut self, stored: &Item<'_>, known: &Item<'_>) -> Option<Patch> {
         let values: HashMap<_, _> = known.entries().map(|(key, value)| (key.bytes, value)).collect();
         let mut unknown = Vec::new();
+        let mut buffered = Vec::new();
         let mut inner = HashMap::new();
         for (key, value) in stored.entries() {
             match values.get(key.bytes) {
@@ -170,14 +182,26 @@ impl Search<'_> {
                 None if self.is_unknown(value, mix(mix(known.mark.kind, known.mark.form), key.print)) => {
                     self.close(value);
                     unknown.push(EncodedField { key: key.bytes.into(), value: value.bytes.into() });
+                    if !self.ignored.contains_key(&value.at) {
+                        buffered.extend(key.text());
+                    }
                 }
                 None => {}
             }
+        }
+        if !buffered.is_empty() && self.misspelt.is_none() {
+            self.misspelt = spelling::judge(stored, &buffered, &self.fields_of(known), "").err();
         }
         if unknown.is_empty() && inner.is_empty() {
             return None;
         }
         Some(Patch::Map(Box::new(MapPatch { mark: known.mark, print: known.print, unknown, inner })))
+    }
+
+    /// Returns the fields of a struct, also those that it has skipped for their values.
+    fn fields_of<'b>(&'b self, known: &Item<'b>) -> Vec<&'b str> {
+        let omitted = self.omitted.iter().filter(|(kind, _)| *kind == known.mark.kind).map(|(_, name)| *name);
+        known.entries().filter_map(|(key, _)| key.text()).chain(omitted).collect()
     }
 
     /// Returns `true` if this struct has the field, and has skipped it for its value.

@@ -15,6 +15,7 @@ mod patch;
 mod places;
 mod reader;
 mod sections;
+mod spelling;
 mod survey;
 mod writer;
 
@@ -77,6 +78,11 @@ pub(crate) struct KnownTables {
 impl Notes {
     pub(crate) fn is_empty(&self) -> bool {
         self.results.is_empty() && self.reminders.is_empty() && self.kept.is_none() && self.tables.is_none()
+    }
+
+    /// Fails if the state has a misspelt field in a part that serde buffers. [`check_spelling`] sees only the other parts.
+    pub(crate) fn check_spelling(&self) -> Result<(), Box<str>> {
+        self.kept.as_ref().and_then(|kept| kept.misspelt.as_ref()).map_or(Ok(()), |fault| Err(fault.to_string().into()))
     }
 
     /// Returns the name of a stored field that this program does not know, if there is one.
@@ -219,6 +225,20 @@ pub(crate) fn decode<A: Serialize + DeserializeOwned>(
 /// Decodes a state for a migration, which decides by itself what becomes of each field.
 pub(crate) fn decode_old<A: DeserializeOwned>(bytes: &[u8], context: &DecodeContext) -> Result<(A, Notes), Box<str>> {
     decode_with(bytes, context, |_, _, _| None)
+}
+
+/// Fails if a record has an unknown field that was probably meant for one of `A`, which would get its default instead.
+pub(crate) fn check_spelling<A: DeserializeOwned>(
+    bytes: &[u8],
+    excused: &[Box<str>],
+    context: &DecodeContext,
+) -> Result<(), Box<str>> {
+    let check = || {
+        let Sections { state, dialect, names, .. } = Sections::parse(bytes)?;
+        let (_, unread) = read_state::<A>(state, dialect, names.as_ref())?;
+        spelling::check(state, &unread, excused)
+    };
+    context.scope(check).map_err(|fault| fault.to_string().into())
 }
 
 /// Decodes an entry of a collection. Also returns `true` if it may have fields that `A` does not have.

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use crate::{
     Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, Inventory, KeyRange, Record, Saved,
     StateStore, StoreError, VacantPage,
+    commit::kinds::OWN_KINDS,
     record::print_of,
     store::{
         INVENTORY_PAGE_MAX, check_edits,
@@ -289,6 +290,7 @@ impl Content {
 
 impl fmt::Debug for MemoryStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MemoryStore").field("entities", &self.lock().rows.len()).finish()
+        let entities = self.lock().rows.keys().filter(|id| id.kind() != OWN_KINDS).count();
+        f.debug_struct("MemoryStore").field("entities", &entities).finish()
     }
 }

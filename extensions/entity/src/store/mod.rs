@@ -49,7 +49,8 @@ use crate::{Edit, KeyRange, store::key_range::least};
 ///
 /// `actor_testkit::store_contract!` generates the tests that every store must pass.
 ///
-/// Nodes also write rows of their own. After an error, a node writes `distributed-actor/probe` to test whether the
+/// Nodes also write rows of their own. The row `distributed-actor/names/<type>` has the names of a type's fields, with which
+/// each node compares its own when it starts. After an error, a node writes `distributed-actor/probe` to test whether the
 /// store works again. A store with more than a thousand rows also has a row `distributed-actor/checked/<type>`, which
 /// notes that the times at which that type's rows are due were checked.
 ///

@@ -169,7 +169,7 @@ pub(crate) async fn is_copied_to_and_from(store: impl StateStore + Clone) {
     }
     let mut kinds = store.inventory().unwrap().kinds().await.unwrap();
     kinds.sort();
-    assert_eq!(kinds, ["Chat", "Other"]);
+    assert_eq!(kinds, ["Chat", "Other", "distributed-actor"], "the last one has the names of the fields");
     assert_eq!(copy_store(&store, &last).await, Ok(302));
     assert!(put(&last, &rows).await.into_iter().eq(rows.into_iter().map(|(_, record)| Some(record))));
     for entities in [Entities::new(last), Entities::new(store.clone())] {

@@ -147,12 +147,13 @@ async fn a_method_that_changes_nothing_writes_nothing() {
     let store = crate::trouble::Troubled::new();
     let node = node(store.clone()).await;
     let anna = anna(&node);
+    let at_start = store.saves();
     anna.deposit(5).await.unwrap();
-    assert_eq!(store.saves(), 1);
+    assert_eq!(store.saves(), at_start + 1);
     assert_eq!(anna.withdraw(10).await, Err(CallError::Actor("not enough".into())));
     assert_eq!(anna.balance().await, Ok(5));
     assert_eq!(anna.deposit(0).await, Ok(5));
-    assert_eq!(store.saves(), 1);
+    assert_eq!(store.saves(), at_start + 1);
 }
 
 #[tokio::test(start_paused = true)]

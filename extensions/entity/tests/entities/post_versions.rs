@@ -3,7 +3,11 @@
 use std::time::Duration;
 
 use actor_entity::{AnyHost, Host, Placement};
-use distributed_actor::{Node, NodeId, entities::EntityId, system::BoxFuture};
+use distributed_actor::{
+    Node, NodeId,
+    entities::{Entities, EntityId},
+    system::BoxFuture,
+};
 use tokio::time::sleep;
 
 use crate::{
@@ -180,7 +184,8 @@ async fn old_node(store: &Tripwire) -> Node {
 }
 
 async fn new_node(store: &Tripwire) -> Node {
-    Node::builder().entities::<new::Depot>("Depot", store.clone()).start().await.unwrap()
+    let depots = Entities::new(store.clone()).remove_field("color");
+    Node::builder().entities::<new::Depot>("Depot", depots).start().await.unwrap()
 }
 
 #[tokio::test(start_paused = true)]

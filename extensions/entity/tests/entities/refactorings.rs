@@ -102,6 +102,10 @@ async fn a_removed_field_and_a_migration_reach_the_rows_and_lines_that_no_method
             let cursors = [end(&room, None).await, end(&room, Some(1)).await];
             node.shutdown().await;
             let version = 1 + u32::from(migrates);
+            if migrates {
+                // A migration need not have the fields that the last program of its version has lacked.
+                older(store.clone(), &[]).await.unwrap();
+            }
             let chats = Entities::<OlderChat>::new(store.clone()).version(version);
             let chats = if migrates { chats.migrate(1, |old: OlderChat| old) } else { chats.remove_field("stars") };
             older(chats, &[&[Step::Say(6)]]).await.unwrap();

@@ -78,6 +78,9 @@ impl Tripwire {
     }
 
     async fn write(&self, changes: Vec<(Change, Vec<Edit>)>) -> Result<Vec<Saved>, StoreError> {
+        if changes.iter().all(|(change, _)| is_row_of_names(&change.id)) {
+            return self.store.entries().unwrap().save_with(changes).await;
+        }
         sleep(Duration::from_millis(1)).await;
         if self.seen(|seen| seen.is_stalled) {
             std::future::pending::<()>().await;
@@ -105,7 +108,7 @@ impl Tripwire {
 
 impl StateStore for Tripwire {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
-        self.seen(|seen| seen.claims += claims.len());
+        self.seen(|seen| seen.claims += claims.iter().filter(|claim| !is_row_of_names(&claim.id)).count());
         self.store.claim(owner, claims)
     }
 
@@ -146,6 +149,11 @@ impl EntryStore for Tripwire {
             Ok(page)
         })
     }
+}
+
+/// Returns `true` for the row that a node reads and writes at its start, which the tests of entities do not count.
+pub(crate) fn is_row_of_names(id: &EntityId) -> bool {
+    id.kind() == "distributed-actor" && id.key().starts_with("names/")
 }
 
 pub(crate) fn contains(bytes: &[u8], text: &str) -> bool {

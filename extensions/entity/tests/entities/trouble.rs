@@ -219,8 +219,8 @@ async fn a_state_that_cannot_be_read_is_kept_and_the_error_names_its_version() {
     old.entity::<Dollars>("anna").set(5).await.unwrap();
     old.shutdown().await;
 
-    // The field has another name, and the version was not raised.
-    let careless = node(store.clone()).await;
+    // The field has another name, and is given up without a new version.
+    let careless = node(Entities::new(store.clone()).remove_field("dollars")).await;
     for _ in 0..2 {
         let error = anna(&careless).deposit(1).await.unwrap_err();
         let CallError::System(error) = error;
@@ -232,6 +232,9 @@ async fn a_state_that_cannot_be_read_is_kept_and_the_error_names_its_version() {
     let error = anna(&forgetful).balance().await.unwrap_err().to_string();
     assert!(error.contains("has version 1") && error.contains("reads version 2"), "{error}");
 
+    // Back to the old program, which the migration then has to follow.
+    let old = distributed_actor::Node::builder().entities::<Dollars>("Account", store.clone()).start().await.unwrap();
+    old.shutdown().await;
     let migrating =
         Entities::new(store.clone()).version(2).migrate(1, |old: Dollars| Account { cents: old.dollars * 100 });
     let migrating = node(migrating).await;

@@ -316,6 +316,8 @@ async fn an_older_program_keeps_a_new_field_unless_it_was_removed_on_purpose() {
     deposit(accounts().remove_field("owner")).await;
     assert_eq!(rename(&store, 1, "Ann").await, Ok((2, String::new())));
 
+    // The migration drops a field that the last program of its version has not had.
+    node(accounts()).await.shutdown().await;
     deposit(accounts().version(2).migrate(1, |account: Account| account)).await;
     assert_eq!(rename(&store, 2, "An").await, Ok((3, String::new())));
     let error = rename(&store, 1, "A").await.unwrap_err();

@@ -15,7 +15,8 @@ async fn a_state_that_has_gone_back_in_its_epoch_takes_no_change_that_builds_on_
     let store = servers.store().await.prefix("restored/");
     let back_up = async || {
         let rows = [("a", "ASCEND"), ("b", "DESCEND")].map(|(key, order)| {
-            let words = format!("get --prefix restored/s --print-value-only --limit 1 --sort-by KEY --order {order}");
+            let words =
+                format!("get --prefix restored/sChat --print-value-only --limit 1 --sort-by KEY --order {order}");
             // The record follows its version and the time of its reminder, and a line break follows it.
             let value = servers.control(&words);
             let bytes = value[12..value.len() - 1].to_vec().into();

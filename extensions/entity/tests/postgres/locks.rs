@@ -130,7 +130,8 @@ async fn an_insert_that_is_not_committed_holds_up_only_its_own_key() {
         .await;
     let observer = client(&address).await;
     let (results, ()) = tokio::join!(add(&all, 1), async {
-        until(&observer, "SELECT count(state) FROM distributed_actor_entities", "49").await;
+        until(&observer, "SELECT count(state) FROM distributed_actor_entities WHERE kind <> 'distributed-actor'", "49")
+            .await;
         ask(&administrator, "ROLLBACK").await;
     });
     assert_eq!(results, vec![Ok(1); 50]);

@@ -109,7 +109,11 @@ async fn commits_are_durable_through_pgbouncer_in_transaction_mode() {
         node.shutdown().await;
     });
     join_all(counting).await;
-    assert_eq!(ask(&other, "SELECT count(*) FROM distributed_actor_entities WHERE owner IS NULL").await, "3");
+    assert_eq!(
+        ask(&other, "SELECT count(*) FROM distributed_actor_entities WHERE owner IS NULL").await,
+        "4",
+        "three entities, and the names of their fields"
+    );
     // The sessions that other clients get are unchanged.
     for _ in 0..6 {
         assert_eq!(ask(&other, "SHOW synchronous_commit").await, "off");

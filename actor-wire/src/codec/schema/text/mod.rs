@@ -19,12 +19,12 @@ mod tokens;
 use std::collections::{BTreeMap, HashMap};
 
 use super::{
-    MethodSchema, Mismatch,
+    Cure, MethodSchema, Mismatch,
     compare::{Chance, compare},
     notes::Note,
     shape::{Quirk, Schema, Shape},
+    stored_names::StoredNames,
 };
-use crate::assumptions::type_names;
 
 /// The words for the shapes without parts.
 const SIMPLE: [(&str, Shape); 17] = [
@@ -51,7 +51,7 @@ const SIMPLE: [(&str, Shape); 17] = [
 const KEYWORDS: [&str; 5] = ["Option", "List", "Map", "Stream", "opaque"];
 
 /// The words for the kinds of notes, and their letters on the wire.
-const NOTES: [(&str, &str); 7] = [
+const NOTES: [(&str, &str); 9] = [
     ("named", "n"),
     ("tagged", "t"),
     ("shortest", "s"),
@@ -59,6 +59,8 @@ const NOTES: [(&str, &str); 7] = [
     ("outline", "o"),
     ("open", "p"),
     ("entries", "e"),
+    ("writes", "w"),
+    ("unread", "d"),
 ];
 
 /// The error type of a method that cannot fail.
@@ -77,7 +79,7 @@ pub struct InterfaceText {
 }
 
 /// One version of an entity's state.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct StoredState {
     /// The name under which it is stored.
     pub kind: String,
@@ -102,8 +104,8 @@ impl InterfaceText {
 
     /// Checks that a caller with the `old` version of a method can call the `new` one.
     ///
-    /// This is the comparison that nodes make. It also refuses what they would find only in a value that the old program
-    /// writes. A new program decides itself when it begins to send a new variant, or `None`.
+    /// This is the comparison that nodes make. It also refuses what they would find only in a value: a variant or a
+    /// `None` that its reader does not know. Only a new caller may have such values, because their calls do not run.
     ///
     /// # Errors
     /// If the callee cannot read the caller's arguments, or the caller cannot read the results.
@@ -118,13 +120,26 @@ impl InterfaceText {
     pub fn check_new_caller(old: &MethodSchema, new: &MethodSchema) -> Result<(), Mismatch> {
         check_call(Side::new(new), Side::old(old))
     }
+
+    /// Checks that the gRPC and HTTP clients of the `old` version of a method keep their messages. Only for versions that
+    /// nodes can bridge.
+    ///
+    /// # Errors
+    /// If a tuple has changed its length.
+    pub fn check_gateway_caller(old: &MethodSchema, new: &MethodSchema) -> Result<(), Mismatch> {
+        if old.to_bytes() == new.to_bytes() {
+            return Ok(());
+        }
+        new.arguments(old, Chance::Gateway).map_err(|mismatch| mismatch.between(OLD, NEW))?;
+        old.results(new, Chance::Gateway).map(drop).map_err(|mismatch| mismatch.between(NEW, OLD).in_result())
+    }
 }
 
 /// The caller or the callee.
 struct Side<'a> {
     schema: &'a MethodSchema,
     name: &'static str,
-    /// The rule for the values that this side writes.
+    /// The rule for the arguments that this side writes.
     rule: Chance,
 }
 
@@ -145,30 +160,43 @@ fn check_call(caller: Side<'_>, callee: Side<'_>) -> Result<(), Mismatch> {
     }
     let arguments = callee.schema.arguments(caller.schema, caller.rule);
     arguments.map_err(|mismatch| mismatch.between(caller.name, callee.name))?;
-    let results = caller.schema.results(callee.schema, callee.rule);
-    results.map(drop).map_err(|mismatch| mismatch.between(callee.name, caller.name).in_result())
+    let Err(mismatch) = caller.schema.results(callee.schema, Chance::EveryValue) else { return Ok(()) };
+    let is_new_variant = callee.name == NEW && mismatch.cure() == Cure::KeepVariant;
+    let mismatch = if is_new_variant { mismatch.cured_by(Cure::OpenEnum) } else { mismatch };
+    Err(mismatch.between(callee.name, caller.name).in_result())
 }
 
 impl StoredState {
-    /// Describes a state by its schema between nodes, in which a `Table` looks like a map, and a `Log` like a list.
+    /// Describes a state by the result of [`Schema::of_state`].
     #[must_use]
-    pub fn new(kind: &str, mut schema: Schema) -> Self {
-        let has_entries = |node: &u32| {
-            let (path, _) = type_names::split_arguments(schema.type_name(*node).unwrap_or_default());
-            ["Table", "Log"].iter().any(|item| type_names::is_item(path, "actor_entity", item))
-        };
-        let notes: Vec<_> =
-            (0..schema.nodes.len() as u32).filter(has_entries).map(|node| (node, Note::Entries)).collect();
-        schema.notes.get_or_insert_default().extend(notes);
-        Self { kind: kind.into(), schema }
+    pub fn new(kind: &str, schema: Schema) -> Self {
+        Self { kind: kind.into(), schema: schema.into_stored() }
     }
 
-    /// Checks that this version of a state reads all that an earlier one has stored.
+    /// Returns the names in the state, as a host records them.
+    #[must_use]
+    pub fn names(&self) -> StoredNames {
+        StoredNames::of_stored(&self.schema)
+    }
+
+    /// Checks that this version of a state reads all that the one before it has stored.
     ///
     /// # Errors
     /// If a stored state would not load, or would lose a value to a field's new name.
-    pub fn check_reads(&self, earlier: &Self) -> Result<(), Mismatch> {
-        let compared = compare(&earlier.schema, &self.schema, "the state", Chance::EveryState);
+    pub fn check_reads(&self, latest: &Self) -> Result<(), Mismatch> {
+        self.compare(latest, Chance::EveryState)
+    }
+
+    /// Checks that this version of a state loads what a version before the latest one has stored.
+    ///
+    /// # Errors
+    /// If a stored state would not load.
+    pub fn check_loads(&self, earlier: &Self) -> Result<(), Mismatch> {
+        self.compare(earlier, Chance::EarlierState)
+    }
+
+    fn compare(&self, stored: &Self, chance: Chance) -> Result<(), Mismatch> {
+        let compared = compare(&stored.schema, &self.schema, "the state", chance);
         compared.map(drop).map_err(|mismatch| mismatch.between(OLD, NEW))
     }
 }

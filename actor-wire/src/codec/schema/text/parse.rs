@@ -129,6 +129,7 @@ impl Parser {
     fn take_type(&mut self, tokens: &mut Tokens) -> Result<u32, String> {
         let shape = match tokens.next()? {
             Token::Sign('(') => Shape::Tuple(self.list(')', tokens, Self::take_type)?),
+            Token::Sign('[') => self.array(tokens)?,
             Token::Sign('{') => Shape::Struct("".into(), self.list('}', tokens, Self::member)?),
             Token::Sign(sign) => return Err(format!("expected a type, found `{sign}`")),
             Token::Word(word) if word == "opaque" => Shape::Opaque(tokens.name()?.into()),
@@ -148,6 +149,15 @@ impl Parser {
         let node = self.add(Some(shape));
         self.take_notes(node, tokens)?;
         Ok(node)
+    }
+
+    /// Takes the rest of an array, after its first bracket.
+    fn array(&mut self, tokens: &mut Tokens) -> Result<Shape, String> {
+        let element = self.take_type(tokens)?;
+        tokens.expect(';')?;
+        let length: u16 = tokens.name()?.parse().map_err(|_| "expected the length of the array")?;
+        tokens.expect(']')?;
+        Ok(Shape::Tuple(vec![element; length.into()]))
     }
 
     /// Takes parts with commas between them, and the sign that ends them.

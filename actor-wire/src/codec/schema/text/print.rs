@@ -16,6 +16,10 @@ use crate::{
 
 const INDENT: &str = "    ";
 const UNCHECKED: &str = " // has a part without a known structure, which is not checked";
+/// serde does not tell an array from a tuple of equal types. A pair is more often a tuple.
+const ARRAY_LENGTH_MIN: usize = 3;
+/// The crates of this project whose enums may be in a user's types.
+const OWN_CRATES: [&str; 5] = ["actor_wire", "actor_core", "actor_node", "actor_entity", "actor_supervision"];
 
 pub(super) fn print(interface: &InterfaceText) -> String {
     let mut printer = Printer::default();
@@ -70,6 +74,7 @@ impl Printer {
     /// Returns the label of a type that needs one, or else the type itself.
     fn type_at(&mut self, schema: &Schema, node: u32) -> String {
         match name_of(schema.shape(node)) {
+            Some(name) if is_own_enum(schema, node) => format!("opaque {}", quoted(name)),
             Some(name) => self.label(schema, node, name),
             None => self.unnamed(schema, node),
         }
@@ -81,6 +86,10 @@ impl Printer {
             Shape::Struct(_, fields) => fields.iter().map(|field| self.member(schema, node, field)).collect(),
             _ => shape.parts().map(|part| self.type_at(schema, part)).collect(),
         };
+        let is_array = parts.len() >= ARRAY_LENGTH_MIN && parts.iter().all(|part| *part == parts[0]);
+        if is_array && matches!(shape, Shape::Tuple(_)) {
+            return format!("[{}; {}]{}", parts[0], parts.len(), self.notes(schema, node));
+        }
         let parts = parts.join(", ");
         let text = match shape {
             Shape::Opaque(name) => {
@@ -175,6 +184,15 @@ impl Printer {
         }
         text
     }
+}
+
+/// Returns `true` for an enum of this project that holds no type of the user's. Its variants are not recorded, because a new
+/// release may add some.
+fn is_own_enum(schema: &Schema, node: u32) -> bool {
+    let name = schema.type_name(node).unwrap_or_default();
+    matches!(schema.shape(node), Shape::Enum(..))
+        && OWN_CRATES.iter().any(|own| type_names::is_of_crate(name, own))
+        && !type_names::has_arguments(name)
 }
 
 fn name_of(shape: &Shape) -> Option<&str> {

@@ -71,7 +71,7 @@ impl<'de> Source<'de> for Tracer {
             }
         }
         if is_read {
-            if (self.is_json || self.with_defaults) && !self.at(at).was_read {
+            if (self.is_json || self.with_defaults || self.is_for_store) && !self.at(at).was_read {
                 self.learned += 1;
             }
             let named = self.named(at);
@@ -107,7 +107,10 @@ impl<'de> Source<'de> for Tracer {
         parts.at = at;
         let inner = match parts.want {
             // Many such types take a text, and then the value around them is complete.
-            Want::Any if self.is_json => {
+            Want::Any if self.is_json || self.is_for_store => {
+                if self.is_for_store {
+                    self.at(at).needs_names = true;
+                }
                 let shape = Shape::opaque(self.at(at).ty);
                 return self.candidate(at, shape).map(|value| Token::Text(STRINGS[value]));
             }
@@ -238,6 +241,14 @@ impl<'de> Source<'de> for Tracer {
 }
 
 impl Tracer {
+    /// Ends the places that a panic has left open.
+    pub(super) fn leave_all(&mut self) {
+        while let Some(step) = self.path.last() {
+            let is_read = false;
+            let _ = self.leave(Entered::at(step.at), is_read);
+        }
+    }
+
     fn unit(&mut self, at: u32) {
         self.shape(at, |_| Shape::Unit);
         self.at(at).was_read = true;
@@ -326,13 +337,18 @@ impl Tracer {
         // What cannot be made up comes last, so that all other fields are seen.
         let is_given = |field: &usize| match self.omitted {
             Some(omitted) => omitted != (at, *field) && self.nodes[fields[*field].node as usize].was_read,
-            None => true,
+            None => {
+                let value = &self.nodes[fields[*field].node as usize];
+                !self.finds_values() || value.was_read || !value.is_given_up
+            }
         };
         let mut order: Vec<usize> = (0..fields.len()).filter(is_given).collect();
         order.sort_by_key(|field| {
             let value = &self.nodes[fields[*field].node as usize];
-            let comes_last = self.is_json && value.is_given_up || self.tries_defaults() && !value.was_read;
-            (comes_last, value.failures)
+            let comes_last =
+                self.is_json && value.is_given_up || (self.tries_defaults() || self.is_for_store) && !value.was_read;
+            let comes_first = self.is_for_store && node.own_names.iter().any(|own| fields[*field].has_name(own));
+            (!comes_first, comes_last, value.failures)
         });
         let field = *order.get(parts.position)?;
         self.given = Given::Field(at, field);

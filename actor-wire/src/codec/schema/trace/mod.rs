@@ -44,26 +44,32 @@ const WITHOUT_DEFAULTS: bool = false;
 /// more run for each field.
 pub(in crate::codec) fn trace(ty: UserType, with_defaults: bool) -> Schema {
     let with_aliases = with_defaults;
-    trace_with(ty, with_defaults, with_aliases)
+    trace_with(ty, Tracer::new(with_defaults, ty), with_aliases)
 }
 
 /// Returns the structure without defaults, but with the names of the variants that have aliases.
 pub(in crate::codec) fn trace_for_writing(ty: UserType) -> Schema {
     let with_aliases = true;
-    trace_with(ty, WITHOUT_DEFAULTS, with_aliases)
+    trace_with(ty, Tracer::new(WITHOUT_DEFAULTS, ty), with_aliases)
+}
+
+/// Returns the structure of an entity's state, with its defaults. No hash of it is compared, so this trace may try harder.
+pub(in crate::codec) fn trace_for_store(ty: UserType) -> Schema {
+    let with_aliases = true;
+    trace_with(ty, Tracer { is_for_store: true, ..Tracer::new(WITH_DEFAULTS, ty) }, with_aliases)
 }
 
 /// Traces a type, and adds its quirks and notes. `with_aliases` also finds out which names of variants belong together.
-fn trace_with(ty: UserType, with_defaults: bool, with_aliases: bool) -> Schema {
+fn trace_with(ty: UserType, mut tracer: Tracer, with_aliases: bool) -> Schema {
     let _quiet = panic_hook::quiet(ty.name());
-    let mut tracer = Tracer::new(with_defaults, ty);
+    let Tracer { with_defaults, is_for_store, .. } = tracer;
     let (mut schema, copies) = tracer.run(ty);
     // An enum with aliases takes a second trace, which finds out their names. So the structure does not depend on that.
     if with_aliases
         && !tracer.is_json
         && tracer.nodes.iter().any(|node| node.aliases.are_suspected(node.shape.as_ref()))
     {
-        let (named, _) = Tracer { finds_aliases: true, ..Tracer::new(WITH_DEFAULTS, ty) }.run(ty);
+        let (named, _) = Tracer { finds_aliases: true, is_for_store, ..Tracer::new(WITH_DEFAULTS, ty) }.run(ty);
         // Only a trace with defaults notes the types.
         let is_same = |node: u32| {
             if with_defaults {
@@ -121,6 +127,9 @@ struct Tracer {
     with_defaults: bool,
     /// `true` if the structure is that of a gateway's JSON.
     is_json: bool,
+    /// `true` if the structure is that of a stored state. A struct shows an alias only once it has read the field's value, so
+    /// the tracer then gives text to types that take any value, takes a panic for a refusal, and leaves out what it cannot make up.
+    is_for_store: bool,
     /// `true` if each name of an enum with aliases is tried.
     finds_aliases: bool,
     /// `true` if the structure is complete, and the defaults in tuples and variants are tried.
@@ -243,7 +252,7 @@ impl Tracer {
         (Schema { samples: std::mem::take(&mut self.samples), ..schema }, copies)
     }
 
-    /// Reads made-up values until there is no more to learn. Returns `false` if the type has panicked.
+    /// Reads made-up values until there is no more to learn. Returns `false` if a panic of the type ends the trace.
     fn learn(&mut self, ty: UserType) -> bool {
         for _ in 0..RUNS_MAX {
             self.begin();
@@ -255,7 +264,11 @@ impl Tracer {
             // As a trial, because the structure must not depend on which references the context's peer may pass.
             let mut attempt = |slot: &mut dyn Slot| result = Trial::run(|| slot.fill(self)).map(|()| self.sample(slot));
             if catch_panic(|| (ty.with_slot)(&mut attempt)).is_err() {
-                return false;
+                if !self.is_for_store {
+                    return false;
+                }
+                self.leave_all();
+                result = Err(Fault::NotSelfDescribing);
             }
             self.end(result);
             if self.learned == before && !self.give_up() {
@@ -277,6 +290,11 @@ impl Tracer {
     /// Returns `true` if the structure for other nodes is known, and its defaults are tried.
     fn tries_defaults(&self) -> bool {
         self.with_defaults && !self.is_json
+    }
+
+    /// Returns `true` while each place of a stored state is tried until it has read a value.
+    fn finds_values(&self) -> bool {
+        self.is_for_store && !self.with_defaults
     }
 
     /// Keeps what `Serialize` writes for a made-up value. That shows its JSON, and which name of a variant is no alias.
@@ -308,6 +326,9 @@ impl Tracer {
                 (Shape::Tuple(_), _) => notes.extend(node.shortest.map(|length| (copy, Note::Shortest(length)))),
                 (Shape::Struct(name, _), Some(Shape::Struct(_, fields))) => {
                     for field in fields {
+                        if self.is_for_store && !self.nodes[field.node as usize].was_read {
+                            notes.push((copy, Note::Unread(field.name().into())));
+                        }
                         if self.is_tagged_content(node, field) {
                             notes.push((copy, Note::Tagged(field.name().into())));
                         } else if name.is_empty() && field.is_required() {
@@ -394,6 +415,7 @@ impl Tracer {
         let is_untried = |field: &Member| with_defaults && field.default == HasDefault::Unknown;
         !node.is_given_up
             && match &node.shape {
+                _ if self.finds_values() && !node.was_read => true,
                 None => node.named.is_none_or(is_wanted),
                 Some(Shape::Struct(_, fields)) if fields.iter().any(is_untried) => true,
                 Some(Shape::Tuple(_)) if with_defaults && self.finds_notes && node.may_be_shorter => true,
@@ -452,7 +474,13 @@ impl Tracer {
     /// Merges the field at `alias` into the field `name`, which the type has reported as a duplicate. serde lists the aliases
     /// of a field among the fields, next to its name.
     fn merge(&mut self, at: u32, alias: usize, name: &'static str) {
+        let is_new = !self.at(at).own_names.contains(&name);
         self.at(at).own_names.push(name);
+        // The alias may have come before the name. A state's next run gives the name first, and so shows which one it is.
+        if self.is_for_store && is_new {
+            self.learned += 1;
+            return;
+        }
         if let Some(Shape::Struct(_, fields)) = &mut self.at(at).shape {
             let same = fields.iter().position(|field| field.has_name(name)).filter(|same| *same != alias);
             // Without another field of that name, the alias belongs to its neighbour.
@@ -547,7 +575,7 @@ impl Tracer {
         let has_such_part = |shape: &Shape| shape.parts().any(|part| self.always_asks(part, depth_left - 1));
         match &node.shape {
             Some(shape @ (Shape::Map(..) | Shape::Tuple(_))) if depth_left > 0 => has_such_part(shape),
-            _ => node.needs_names && !node.was_read,
+            _ => node.needs_names && (self.is_for_store || !node.was_read),
         }
     }
 }

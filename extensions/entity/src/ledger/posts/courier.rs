@@ -49,6 +49,8 @@ pub(crate) struct Courier<S: ActorSystem> {
     placement: Arc<dyn Placement>,
     committer: Arc<Committer<S>>,
     call_reply: CallReply<S>,
+    /// The fields that the type of the senders has given up. Their posts tell the receivers.
+    removed: Vec<Box<str>>,
     activation_of: ActivationOf<S>,
     /// In the order in which the rests end. A task waits for that while there are some.
     resting: Mutex<VecDeque<Rest<S>>>,
@@ -97,6 +99,7 @@ impl<S: ActorSystem> Courier<S> {
         placement: Arc<dyn Placement>,
         committer: Arc<Committer<S>>,
         call_reply: CallReply<S>,
+        removed: &[Box<str>],
         activation_of: ActivationOf<S>,
     ) -> Arc<Self> {
         Arc::new(Self {
@@ -104,6 +107,7 @@ impl<S: ActorSystem> Courier<S> {
             placement,
             committer,
             call_reply,
+            removed: removed.into(),
             activation_of,
             resting: Mutex::default(),
             receivers: Mutex::default(),
@@ -345,7 +349,8 @@ impl<S: ActorSystem> Courier<S> {
     }
 
     /// Sends a delivery to its receiver, within the time limit for deliveries.
-    async fn deliver(&self, to: &PostAddress, delivery: Delivery) -> Result<Receipt, SystemError> {
+    async fn deliver(&self, to: &PostAddress, mut delivery: Delivery) -> Result<Receipt, SystemError> {
+        delivery.note_removed(&self.removed);
         let after = Delivery::TIME_MAX;
         let late = SystemError::Deadline { after, outcome: Outcome::Unknown };
         timeout(after, self.placement.deliver(to, delivery)).await.unwrap_or(Err(late))
@@ -355,9 +360,12 @@ impl<S: ActorSystem> Courier<S> {
     async fn reply(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way) -> Option<()> {
         loop {
             self.pause(activation, way).await?;
-            let replies = activation.with_ledger(|open| open.take_up_replies(&way.receiver))?;
+            let mut replies = activation.with_ledger(|open| open.take_up_replies(&way.receiver))?;
             if replies.is_empty() {
                 return Some(());
+            }
+            for (_, own, _) in &mut replies {
+                own.signature.note_removed(&self.removed);
             }
             // Returns the reason if a post has run, but its result is lost. Its reply method cannot be called then.
             let lost = |(_, _, result): &Answered| OnceReply::split_posted(result.bytes.clone()).err();

@@ -1,6 +1,6 @@
 //! What the sender and the receiver of posts send each other.
 
-use std::{fmt::Write as _, sync::Arc, time::Duration};
+use std::{borrow::Cow, fmt::Write as _, sync::Arc, time::Duration};
 
 use actor_core::{ActorSystem, AnyLocal, OnceReply, PostNumber, Signature, StoredValues, SystemError};
 use serde::{Deserialize, Serialize};
@@ -96,6 +96,21 @@ impl Delivery {
             sum <= length
         };
         self.posts.truncate(self.posts.iter().take_while(fits).count().max(1));
+    }
+
+    /// Returns the delivery with notes that these fields of its arguments were removed on purpose.
+    pub(crate) fn with_removed(&self, fields: &[Box<str>]) -> Cow<'_, Self> {
+        let mut delivery = Cow::Borrowed(self);
+        if !fields.is_empty() {
+            delivery.to_mut().note_removed(fields);
+        }
+        delivery
+    }
+
+    pub(crate) fn note_removed(&mut self, fields: &[Box<str>]) {
+        for post in &mut self.posts {
+            post.call.signature.note_removed(fields);
+        }
     }
 
     /// Runs the first post on an ordinary actor, which keeps no marks.

@@ -86,7 +86,9 @@ struct Files {
 impl FileStore {
     /// Opens the store in this folder, and checks all of its data. Creates the folder if it does not exist.
     ///
-    /// A folder in an earlier format is migrated. Programs that know only that format then refuse it.
+    /// A folder in an earlier format is migrated. Programs that know only that format then refuse it. A damaged folder is not
+    /// migrated. To give up everything after the damage in its journal, open a copy of it once with your former program, and
+    /// migrate that copy.
     ///
     /// If a crash has cut the last write short, that write is dropped. Damage to the last writes before a power failure
     /// looks the same, so those are dropped too.

@@ -3,13 +3,10 @@
 use std::borrow::Cow;
 
 use actor_core::{__json::Piece, DecodeContext};
-use actor_wire::input::misspelling;
+use actor_wire::input::{Suspect, misspelling};
 use serde::{Deserialize, de::IgnoredAny};
 
-use super::{
-    layout::Layout,
-    unknown_fields::{self, Suspect},
-};
+use super::{layout::Layout, unknown_fields};
 
 /// Arrays and objects may be nested this deep, as in serde_json.
 const DEPTH_MAX: usize = 128;

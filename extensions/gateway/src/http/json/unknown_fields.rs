@@ -5,46 +5,13 @@
 use std::collections::HashSet;
 
 use actor_core::{__json::Piece, DecodeContext, Member, Shape};
-use actor_wire::{catch_panic, input::misspelling};
+use actor_wire::{catch_panic, input::Suspect};
 
 use super::layout::{Layout, Position, case_of};
 use crate::http::hidden::{Case, Form};
 
 /// In an object that has only unknown fields, this many are tried for being an alias.
 const TRIED_MAX: usize = 16;
-
-/// An unknown field that must not be ignored.
-pub(super) struct Suspect<'a> {
-    pub(super) name: &'a str,
-    /// The absent field whose name it resembles. `None` if the object has none of its own fields.
-    meant: Option<&'a str>,
-}
-
-impl<'a> Suspect<'a> {
-    /// Looks at the `unknown` fields of an object, which lacks the fields `absent`, and `has_own` ones or not.
-    pub(super) fn find(unknown: &[&'a str], absent: &[&'a str], has_own: bool) -> Option<Self> {
-        let misspelt = unknown.iter().find_map(|name| {
-            let (_, meant) = absent.iter().filter_map(|known| Some((misspelling(name, known)?, *known))).min()?;
-            Some(Self { name, meant: Some(meant) })
-        });
-        if misspelt.is_some() || has_own || absent.is_empty() {
-            return misspelt;
-        }
-        Some(Self { name: unknown.first()?, meant: None })
-    }
-
-    /// Returns the error. `path` leads to the object, and `member` is the word for its fields.
-    pub(super) fn describe(&self, path: &str, member: &str, absent: &[&str]) -> String {
-        let name = self.name;
-        match self.meant {
-            Some(meant) if misspelling(name, meant) == Some(0) => {
-                format!("`{path}{name:.64}`: the {member} is spelled `{meant}`")
-            }
-            Some(meant) => format!("`{path}{name:.64}`: there is no such {member}; did you mean `{meant}`?"),
-            None => format!("`{path}{name:.64}`: there is no such {member}; expected one of `{}`", absent.join("`, `")),
-        }
-    }
-}
 
 /// Checks all objects in an argument, which is given as its name and its pieces.
 pub(super) fn check(layout: &Layout, argument: &[u8], context: &dyn Fn() -> DecodeContext) -> Result<(), String> {
