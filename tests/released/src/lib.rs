@@ -10,6 +10,7 @@ pub mod directory;
 pub mod exposing;
 pub mod guests;
 pub mod handover;
+pub mod histories;
 pub mod kinds;
 pub mod ledgers;
 pub mod library;

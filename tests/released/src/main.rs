@@ -4,8 +4,8 @@ use std::{env, error::Error};
 
 use distributed_actor::Node;
 use released::{
-    cluster, directory, guests, handover, kinds, ledgers, library, lobby, market, placement, results, rooms, services,
-    shop, store, stored, users, wire, workshop,
+    cluster, directory, guests, handover, histories, kinds, ledgers, library, lobby, market, placement, results, rooms,
+    services, shop, store, stored, users, wire, workshop,
 };
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
@@ -164,6 +164,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
         ["visit-library", address] => library::visit(address).await,
+        ["host-form", store, form] => {
+            let host = histories::FORMS[form.parse::<usize>()?].start(store::open(store).await).await?;
+            println!("started");
+            let mut lines = BufReader::new(stdin()).lines();
+            while let Some(line) = lines.next_line().await? {
+                println!("{}", host.exchange(line).await);
+            }
+            host.node.shutdown().await;
+        }
         ["placement"] => print!("{}", placement::table().await),
         _ => return Err(format!("unknown role {arguments:?}").into()),
     }

@@ -4,6 +4,7 @@
 
 mod gateway;
 mod guests;
+mod histories;
 mod library;
 mod lobby;
 mod market;
