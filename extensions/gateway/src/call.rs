@@ -17,7 +17,10 @@ use tonic::Code;
 
 use crate::{
     catalog::{failure::Failure, options::Options},
-    http::json::{FORMS, Layout},
+    http::{
+        idempotency::NEEDS_USER,
+        json::{FORMS, Layout},
+    },
     server::shared::Shared,
 };
 
@@ -64,6 +67,8 @@ pub(crate) async fn call(
     let is_json = matches!(encoding, Encoding::Json);
     let called = if actor.has_interceptors() {
         Either::Left(Box::pin(call_intercepted(shared, actor, method, arguments, encoding, options)))
+    } else if options.needs_user() {
+        return Err(Failure::new(Code::InvalidArgument, NEEDS_USER));
     } else {
         Either::Right(try_call(shared, actor, method, arguments, encoding, options.to_call(shared)))
     };
@@ -131,10 +136,12 @@ async fn call_intercepted(
     let length = arguments.body.len();
     let begin = |mut call: IncomingCall, user: Option<&str>| {
         if let Some(user) = user {
-            call.repeat = options.repeat_of(user).map(Box::new);
+            call.repeat = options.repeat_of(Some(user));
             options.lease.iter().for_each(|lease| shared.leases.assign(lease, user));
+        } else if options.needs_user() {
+            return Err(SystemError::BadArguments { method: method.name().into(), why: NEEDS_USER.into() });
         }
-        actor.begin_call(method, arguments, written, call, json, shared.judge.clone())
+        Ok(actor.begin_call(method, arguments, written, call, json, shared.judge.clone()))
     };
     let called = pin!(actor.call_intercepted(method, length, call, options.token(), begin));
     let late = |_| Err(SystemError::Deadline { after, outcome: Outcome::Unknown }.into());

@@ -136,8 +136,8 @@ impl Gateway {
     ///
     /// The gateway does not start without [`expose_methods`](Self::expose_methods) for this name, and [`admit`](Self::admit).
     ///
-    /// A request with the header `Idempotency-Key` takes effect once. If the hook sets no `user`, the keys of callers
-    /// are told apart by its other metadata, or else by their tokens. A new key fails with 503 if its user has reached
+    /// A request with the header `Idempotency-Key` takes effect once. Unless the hook or an interceptor names a user, the key
+    /// has to be a UUID of version 4 or 7, and any other fails with 400. A new key fails with 503 if its user has reached
     /// the limit on keys. A repetition fails with 500 and the outcome `executed` if the entity had no room to keep the
     /// result.
     #[cfg(feature = "entities")]

@@ -3,8 +3,7 @@
 use std::{borrow::Cow, net::SocketAddr, sync::Arc, time::Duration};
 
 use actor_core::{
-    __json::stable_hash, ActorSystem as _, CallScope, Header, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat,
-    TraceParent,
+    __json::stable_hash, ActorSystem as _, CallScope, Header, IncomingCall, MethodInfo, OnceId, Repeat, TraceParent,
 };
 use actor_node::NamedActor;
 use actor_wire::forms::USER;
@@ -14,7 +13,12 @@ use tonic::Code;
 
 use crate::{
     catalog::failure::Failure,
-    http::{admission::Admission, idempotency::Idempotency, json::Style, readmission::Admitted},
+    http::{
+        admission::Admission,
+        idempotency::{Idempotency, anonymous_owner},
+        json::Style,
+        readmission::Admitted,
+    },
     server::{
         client::Client,
         lease::{Lease, SentItems},
@@ -42,11 +46,9 @@ pub(crate) struct Options {
     trace: Option<TraceParent>,
     /// The request for the hook, until `admit` takes it.
     admission: Option<Box<Admission>>,
-    /// The client's token, if the node's interceptors or the idempotency key need it.
+    /// The client's token, if the node's interceptors need it.
     token: Option<Box<str>>,
-    /// The idempotency key. `admit` knows its owner, and makes `repeat` from it.
     idempotency: Option<Box<Idempotency>>,
-    repeat: Option<Repeat>,
     /// The socket of the request, and whether the request has a token, until `admit` reports the user to the socket.
     socket: Option<(Arc<ListedSocket>, bool)>,
     /// Counts the call against its user's limit, until the options are dropped.
@@ -108,7 +110,7 @@ impl Options {
             }
             options.idempotency = Some(Box::new(key));
         }
-        if options.idempotency.is_some() || called.actor.has_interceptors() {
+        if called.actor.has_interceptors() {
             options.token = client.token().map(Into::into);
         }
         if has_hook {
@@ -138,7 +140,6 @@ impl Options {
             admission: None,
             token: None,
             idempotency: None,
-            repeat: None,
             socket: client.socket.clone().map(|socket| (socket, client.token().is_some())),
             user_call: None,
             ignores_key: false,
@@ -155,8 +156,6 @@ impl Options {
     ///
     /// `key` is the key of the entity, or empty for a single actor.
     pub(crate) async fn admit(&mut self, shared: &Arc<Shared>, key: &str) -> Result<(), Failure> {
-        // The hook's metadata, which tells the owners of idempotency keys apart if it has no user.
-        let mut identity = Vec::new();
         // Only a request that stays open has to notice a logout during its login.
         let begun = if self.is_lasting { Some(shared.leases.sockets.moment()) } else { None };
         if let Some(hook) = &shared.hook
@@ -164,7 +163,7 @@ impl Options {
         {
             request.key = key.into();
             let time = self.timeout(shared).min(shared.node_settings().call_timeout);
-            let mut admitted = Box::pin(hook.ask(request, time)).await?;
+            let admitted = Box::pin(hook.ask(request, time)).await?;
             if admitted.expires.is_some_and(|expires| expires <= Instant::now()) {
                 return Err(Failure::expired());
             }
@@ -175,8 +174,6 @@ impl Options {
                 let mut lease = self.grant(shared, begun, admitted.expires)?;
                 lease.keep(Admitted::new(*admitted).keep(shared.clone()));
                 self.lease = Some(lease);
-            } else {
-                identity = std::mem::take(&mut admitted.metadata);
             }
         } else if let Some(begun) = begun {
             self.lease = Some(self.grant(shared, begun, None)?);
@@ -194,34 +191,33 @@ impl Options {
         {
             self.user_call = Some(shared.user_calls.begin(user, shared.settings.requests_per_user_max())?);
         }
-        if let Some(key) = &self.idempotency {
-            identity.sort();
-            let owner = match self.user() {
-                Some(user) => owner_named(user),
-                None if identity.is_empty() => format!("token {}", self.token().unwrap_or_default()),
-                None => format!("{identity:?}"),
-            };
-            self.repeat = Some(key.of_user(&owner));
-            // The entity limits the keys of each user. Without a user, it needs this name to tell clients apart.
-            let name = || OnceKey::scoped(&owner, OnceId::OWNER).to_bits().to_string();
-            if self.user().is_none()
-                && let Ok(scope) = self.scope.clone().and_metadata(OnceId::OWNER, &name())
-            {
-                self.scope = scope;
-            }
-        } else if self.user().is_none()
-            && shared.node.has_users()
-            && let Ok(scope) = self.scope.clone().and_metadata(OnceId::OWNER, "clients without a user")
-        {
-            // A key that the method passes on would otherwise count as the program's own, and get the result of any user.
-            self.scope = scope;
+        if self.user().is_none() {
+            self.mark_as_anonymous(shared);
         }
         Ok(())
     }
 
+    /// Marks a call without a user. Its key, or one that its method passes on, would otherwise count as the program's own, and get
+    /// the result of any user.
+    fn mark_as_anonymous(&mut self, shared: &Shared) {
+        let owner = match self.idempotency {
+            Some(_) => anonymous_owner(),
+            None if shared.node.has_users() => "clients without a user".into(),
+            None => return,
+        };
+        if let Ok(scope) = self.scope.clone().and_metadata(OnceId::OWNER, &owner) {
+            self.scope = scope;
+        }
+    }
+
     /// Returns how the call is recognized if its idempotency key belongs to this user.
-    pub(crate) fn repeat_of(&self, user: &str) -> Option<Repeat> {
-        Some(self.idempotency.as_ref()?.of_user(&owner_named(user)))
+    pub(crate) fn repeat_of(&self, user: Option<&str>) -> Option<Box<Repeat>> {
+        Some(Box::new(self.idempotency.as_ref()?.of_user(user)))
+    }
+
+    /// Returns `true` if the request has no user so far, and an idempotency key that another client could choose too.
+    pub(crate) fn needs_user(&self) -> bool {
+        self.idempotency.as_ref().is_some_and(|key| self.user().is_none() && !key.is_unique())
     }
 
     pub(crate) fn token(&self) -> Option<&str> {
@@ -318,7 +314,7 @@ impl Options {
         let mut call = IncomingCall::of(header);
         call.trace = self.trace;
         call.parent = Some(self.scope.clone());
-        call.repeat = self.repeat.map(Box::new);
+        call.repeat = self.repeat_of(self.user());
         call
     }
 
@@ -343,11 +339,6 @@ impl Options {
             self.scope = self.scope.clone().and_trace_state(&states.unwrap_or_default().join(","));
         }
     }
-}
-
-/// Returns the owner of a user's idempotency keys.
-fn owner_named(user: &str) -> String {
-    format!("user {user}")
 }
 
 fn invalid(why: impl ToString) -> Failure {

@@ -22,7 +22,7 @@ export interface ClientOptions {
 export interface CallOptions<E = unknown> {
   /** Cancels a call, or ends a stream. */
   signal?: AbortSignal;
-  /** A key of your own, with which the call takes effect once even after the page was loaded again. An entity remembers it for a day. */
+  /** A key of your own, with which the call takes effect once even after the page was loaded again. An entity remembers it for a day. Without a login, use `crypto.randomUUID()`. */
   idempotencyKey?: string;
   /** Gets the errors after which a subscription goes on. Without it, the errors of a live method are thrown. */
   onError?: (error: GatewayError<E>) => void;

@@ -126,7 +126,9 @@ async fn no_protocol_shows_an_address_or_a_cause_wherever_the_actor_lives() {
         let live = Request::get("/fronts/a/wrapped").header("accept", "text/event-stream");
         assert_concealed(&ask(web, live, "").await.1);
         for _ in 0..2 {
-            assert_concealed(&ask(web, Request::post("/fronts/a/load").header("idempotency-key", "k"), "").await.1);
+            let keyed =
+                Request::post("/fronts/a/load").header("idempotency-key", "0198c0de-5b1e-7c3a-9f00-000000000001");
+            assert_concealed(&ask(web, keyed, "").await.1);
         }
     }
 }

@@ -71,7 +71,7 @@ async fn every_kind_of_call_carries_the_credential_of_the_exposed_reference() {
         }
         let web = Web::of(gateway).await;
         let mut socket = Socket::open(web, "/socket", &[]).await.unwrap();
-        for (name, service) in [("vault", "vault.Vault"), ("found", "found.Found")] {
+        for (number, name, service) in [(1, "vault", "vault.Vault"), (2, "found", "found.Found")] {
             let there = r#""there""#.to_owned();
             assert_eq!(web.post(&format!("/{name}/node"), "").await, (200, there.clone()));
             assert_eq!(socket.call(&format!("/{name}/node"), json!({}), "").await, (json!(200), there));
@@ -79,7 +79,8 @@ async fn every_kind_of_call_carries_the_credential_of_the_exposed_reference() {
             assert_eq!(unary(web.0, &format!("{service}/Coins"), &[]).await.unwrap(), varint(1, 7));
             assert_eq!(Events::open(web, Request::post(format!("/{name}/coins"))).await.data().await, "7");
             assert_eq!(web.post(&format!("/{name}/count"), r#"{"coins":[1,2]}"#).await, (200, "2".into()));
-            let keyed = Request::post(format!("/{name}/add")).header("idempotency-key", name);
+            let keyed = Request::post(format!("/{name}/add"))
+                .header("idempotency-key", format!("0198c0de-5b1e-7c3a-9f00-00000000000{number}"));
             assert_eq!(ask(web, keyed, r#"{"n":0}"#).await, (200, "0".into()));
         }
         let (status, text) = web.post("/plain/node", "").await;

@@ -1,6 +1,10 @@
 //! Requests that are sent again.
 
-use distributed_actor::{MemoryStore, Node, entities::Entities};
+use distributed_actor::{
+    MemoryStore, Node, NodeBuilder,
+    gateway::Admission,
+    intercept::{Ended, Intercepted, Rejection},
+};
 use hyper::http::request::Builder;
 
 use super::{Board, ask, gateway, loaded, members, node, post};
@@ -66,17 +70,60 @@ async fn a_numbered_call_does_not_run_again_after_its_client_has_gone_on() {
     assert_eq!((add("a", "t.1", 1).await.0, node.entity::<Board>("a").total().await), (500, Ok(4)));
 }
 
+const UUID_4: &str = "0b9f7c1e-5a3d-4e2b-9c6f-8d1a2b3c4d5e";
+const UUID_7: &str = "01920B7A-3C4D-7E5F-A6B7-C8D9E0F1A2B3";
+
+/// Starts a gateway whose hook names no user, but passes on something that differs between requests.
+async fn without_users(builder: NodeBuilder) -> (Node, Web) {
+    let node = builder.entities::<Board>("Board", MemoryStore::new()).start().await.unwrap();
+    let gateway = super::boards(&node).admit(async |request: &mut Admission| {
+        request.set_metadata("address", request.token().unwrap_or_default().to_owned());
+        Ok(())
+    });
+    (node, Web::of(gateway).await)
+}
+
+async fn log_anna_in(mut call: Intercepted) -> Result<Ended, Rejection> {
+    if call.credential() == Some("anna") {
+        call.set_user("anna");
+    }
+    Ok(call.run().await)
+}
+
 #[tokio::test]
-async fn without_users_the_limit_on_keys_applies_to_each_token() {
-    let node = Node::builder()
-        .entities("Board", Entities::<Board>::new(MemoryStore::new()).keys_max(1))
-        .start()
-        .await
-        .unwrap();
-    let gateway = super::boards(&node);
-    let web = Web::of(gateway.admit(async |_: &mut distributed_actor::gateway::Admission| Ok(()))).await;
-    let add = async |token, key| ask(web, keyed("/boards/a/add", token, key), r#"{"n": 1}"#).await;
-    assert_eq!(add("a", "first").await, (200, "1".into()));
-    assert_ne!(add("a", "second").await.0, 200);
-    assert_eq!([add("b", "second").await, add("a", "first").await], [(200, "2".into()), (200, "1".into())]);
+async fn without_a_user_only_random_keys_are_taken_and_each_takes_effect_once_whatever_the_hook_passes_on() {
+    for builder in [Node::builder(), Node::builder().intercept(log_anna_in)] {
+        let (node, web) = without_users(builder).await;
+        let add = async |token, key: &str, is_numbered| {
+            let request = keyed("/boards/a/add", token, key);
+            ask(web, if is_numbered { request.header("idempotency-oldest", 1) } else { request }, r#"{"n": 1}"#).await
+        };
+        let of_uuid = format!("{UUID_4}.1");
+        let random = [(UUID_4, false), (UUID_7, false), (&of_uuid, true), ("1fz3k9q-x81b2m-15gq0ta-9vd.1", true)];
+        for (total, (key, is_numbered)) in (1..).zip(random) {
+            for token in ["one", "other"] {
+                assert_eq!(add(token, key, is_numbered).await, (200, format!("{total}")), "{key}");
+            }
+        }
+        let others = [
+            "order-1001",
+            "00000000-0000-0000-0000-000000000000",
+            &UUID_4.replace("-4e", "-5e"),
+            &UUID_4.replace('-', ""),
+        ];
+        let clients = ["shop.1", "my-web-shop-one.1", "billing-service-prod-one.1"];
+        for (key, is_numbered) in others.map(|key| (key, false)).into_iter().chain(clients.map(|key| (key, true))) {
+            let (status, text) = add("one", key, is_numbered).await;
+            assert!(status == 400 && text.contains("needs a user") && text.contains("not-executed"), "{key}: {text}");
+        }
+        assert_eq!(node.entity::<Board>("a").total().await, Ok(4));
+    }
+}
+
+#[tokio::test]
+async fn a_user_whom_an_interceptor_names_may_choose_any_key() {
+    let (_node, web) = without_users(Node::builder().intercept(log_anna_in)).await;
+    for _ in 0..2 {
+        assert_eq!(ask(web, keyed("/boards/a/add", "anna", "order-1001"), r#"{"n": 5}"#).await, (200, "5".into()));
+    }
 }

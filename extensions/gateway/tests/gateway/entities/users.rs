@@ -213,11 +213,12 @@ async fn a_key_that_an_ordinary_actor_ignores_is_reported() {
     let gateway =
         Gateway::new(node).expose_entities::<Team>("teams").expose_actor("team", &node.spawn(Team::default()));
     let web = Web::of(gateway.expose_methods("teams", ["say"]).admit(super::anyone)).await;
+    let key = "0198c0de-5b1e-7c3a-9f00-000000000001";
     for (path, status) in [("/team/say", Some("ignored")), ("/teams/a/say", None)] {
-        let answer = web.send(Request::post(path).header("idempotency-key", "k"), r#"{"text": "a"}"#).await;
+        let answer = web.send(Request::post(path).header("idempotency-key", key), r#"{"text": "a"}"#).await;
         assert_eq!(answer.headers.get("idempotency-status").map(|value| value.to_str().unwrap()), status);
     }
-    let reused = web.send(Request::post("/teams/a/say").header("idempotency-key", "k"), r#"{"text": "b"}"#).await;
+    let reused = web.send(Request::post("/teams/a/say").header("idempotency-key", key), r#"{"text": "b"}"#).await;
     assert_eq!((reused.status, &reused.json()["code"]), (422, &json!("key-reused")));
 }
 
