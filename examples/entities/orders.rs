@@ -4,10 +4,16 @@
 //!     curl 127.0.0.1:8080/orders/add -d '{"order": "7", "item": "tea"}'
 //!
 //! `deploy/` has the Dockerfile and the manifests with which it runs on Kubernetes. They set `DATABASE_URL`,
-//! `GATEWAY_ADDRESS` and the variables that begin with `ORDERS_`. Without them, it is a cluster of one node that keeps the
+//! `GATEWAY_ADDRESS` and the variables that begin with `ORDERS_`. Without them, it is a single node that keeps the
 //! orders in memory.
 
-use std::{env, error::Error, io, net::SocketAddr, process::ExitCode};
+use std::{
+    env::{self, VarError},
+    error::Error,
+    io,
+    net::SocketAddr,
+    process::ExitCode,
+};
 
 use distributed_actor::{Context, Gateway, MemoryStore, Node, PostgresStore, distributed_actor, signal};
 use serde::{Deserialize, Serialize};
@@ -70,13 +76,17 @@ async fn main() -> ExitCode {
 async fn run() -> Result<(), Box<dyn Error>> {
     let exit = signal::wait_for_exit(); // from here on, no signal is missed
 
-    // A cluster of one node, which trusts no peer.
-    let builder = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).trust(|_| false);
-    // The environment replaces the address, and adds certificates, the other members, and the names to trust.
-    let builder = builder.from_env("ORDERS")?;
+    let is_configured = env::vars_os().any(|(name, _)| name.to_string_lossy().starts_with("ORDERS_"));
     let builder = match env::var("DATABASE_URL") {
-        Ok(address) => builder.entities::<Order>("Order", PostgresStore::connect(&address).await?),
-        Err(_) => builder.entities::<Order>("Order", MemoryStore::new()),
+        Ok(address) => {
+            // A cluster of one node, which trusts no peer.
+            let builder = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).trust(|_| false);
+            // The environment replaces the address, and adds certificates, the other members, and the names to trust.
+            builder.from_env("ORDERS")?.entities::<Order>("Order", PostgresStore::connect(&address).await?)
+        }
+        Err(VarError::NotPresent) if !is_configured => Node::builder().entities::<Order>("Order", MemoryStore::new()),
+        // With a store of its own, a member would take every order for a new one.
+        Err(error) => return Err(format!("a member of a cluster needs `DATABASE_URL`: {error}").into()),
     };
     let node = builder.start().await?;
     node.register("orders", &node.spawn(Orders))?;
