@@ -44,8 +44,12 @@ pub use self::{
     cell::{
         any_local::execute_distributed_target,
         once::{OnceKey, OnceNumbers, OnceReply, PostMark, PostNumber, Repeat},
+        ties::Tie,
     },
-    context::{cancel::CancelToken, error_type::ErrorType, peer::Peer, scope::CallScope, trace::TracePropagator},
+    context::{
+        cancel::CancelToken, error_type::ErrorType, frame::in_start_of_singleton, peer::Peer, scope::CallScope,
+        trace::TracePropagator,
+    },
     durable::{
         entity_context::{EntitySystem, Posting},
         exactly_once::ExactlyOnce,
@@ -64,7 +68,7 @@ pub use self::{
         options::{Decide, Overflow, Overflowed, SpawnOptions, Transform},
         reserved::{Reserved, reserve},
         shutdown::shutdown,
-        spawn::{spawn, spawn_with, try_spawn_with},
+        spawn::{spawn, spawn_singleton, spawn_with, try_spawn_with},
         start::{Orphan, Spawn, SpawnSystem},
         timers::Timer,
     },

@@ -6,6 +6,8 @@ use std::{borrow::Cow, cell::Cell, fmt::Display, mem::DropGuard, sync::OnceLock}
 
 use serde::{Serialize, Serializer};
 
+use crate::forms::REFUSED_CHANGE;
+
 const NOT_SHOWN: &str = "(not shown)";
 const NO_REASON: &str = "the reason stays on the server";
 /// These precede another error with its causes, in the text of an error that has no field for those.
@@ -59,7 +61,7 @@ pub(crate) fn is_brief() -> bool {
 
 /// Returns a [`reason`] for the `Display` of its error.
 pub(crate) fn displayed(reason: &str) -> &str {
-    if is_brief() { NO_REASON } else { reason }
+    if is_brief() { reason_for_stranger(reason) } else { reason }
 }
 
 /// Returns the text of an error. If it quotes what [`brief`] leaves out, that part and all that follows is its cause.
@@ -94,7 +96,12 @@ pub(crate) fn place<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S
 
 /// Writes the words of a transport, a store or a foreign service, which name hosts and files in any form.
 pub(crate) fn reason<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(if is_concealed() { NO_REASON } else { text })
+    serializer.serialize_str(if is_concealed() { reason_for_stranger(text) } else { text })
+}
+
+fn reason_for_stranger(reason: &str) -> &'static str {
+    // The error's code depends on these words.
+    if reason.starts_with(REFUSED_CHANGE) { REFUSED_CHANGE } else { NO_REASON }
 }
 
 /// Writes the reason for a refusal. Unless a dial has failed, it is meant for the caller.

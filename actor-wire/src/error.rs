@@ -375,10 +375,14 @@ pub enum SystemError {
         /// The reason, in words.
         #[serde(serialize_with = "concealed::reason")]
         why: Box<str>,
-        /// `NotExecuted` if the call has changed nothing, `Unknown` if the store may have saved the change.
+        /// `NotExecuted` if the call has had no effect. `Unknown` if the store may have saved the change, or if the method has
+        /// run and is `async` or has sent a message.
         outcome: Outcome,
     },
     /// A service that speaks another protocol has failed, or an interceptor or a hook has panicked.
+    ///
+    /// It is also the error of an entity's method that is `async` or has sent a message, if the entity has refused its change, as
+    /// for a full outbox. Its code is then [`Aborted`](Code::Aborted).
     Service {
         /// The method's mangled name.
         method: Box<str>,

@@ -5,7 +5,7 @@ use std::{assert_matches, time::Duration};
 use actor_core::{ActorSystem, As, MethodInfo, OnceId, OnceKey, RemoteCall};
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorId, ActorRef, CallError, Context, MemoryStore, SystemError, distributed_actor, entities::Entities,
+    ActorId, ActorRef, CallError, Context, MemoryStore, NodeBuilder, SystemError, distributed_actor, entities::Entities,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
@@ -136,7 +136,9 @@ async fn a_stored_callback_reaches_its_guest_and_no_later_one_with_its_id() {
 async fn a_call_that_takes_effect_once_gives_its_reference_after_a_reset_and_has_none_of_the_programs_keys() {
     let network = Network::seeded(1);
     let open = Entities::new(MemoryStore::new()).open_to_guests().guest_methods(["slowly"]);
-    let server = network.node_with(|node| node.guests().entities::<Room>("Room", open)).await;
+    let hosting =
+        |node: NodeBuilder| node.guests().admit(|call| Ok::<_, &str>(call.user("anna"))).entities::<Room>("Room", open);
+    let server = network.node_with(hosting).await;
     let guest = network.node().await;
     let here = server.entity::<Room>("a");
     let screen = server.spawn(Screen);

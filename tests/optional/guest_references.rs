@@ -4,7 +4,7 @@ use std::{assert_matches, fmt::Debug, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, CallError, Context, MemoryStore, Node, SystemError, distributed_actor, entities::Entities,
+    ActorRef, CallError, Context, MemoryStore, Node, NodeBuilder, SystemError, distributed_actor, entities::Entities,
     supervision::Supervisor,
 };
 use serde::{Deserialize, Serialize};
@@ -72,7 +72,11 @@ impl Shop {
 async fn start_shop(network: &Network) -> Node {
     let store = MemoryStore::new();
     let open = Entities::new(store.clone()).open_to_guests().guest_methods(["set", "visit", "pay", "fill"]);
-    network.node_with(|node| node.guests().entities::<Shop>("Shop", open).entities::<Account>("Account", store)).await
+    let hosting = |node: NodeBuilder| {
+        let node = node.guests().admit(|call| Ok::<_, &str>(call.user("anna")));
+        node.entities::<Shop>("Shop", open).entities::<Account>("Account", store)
+    };
+    network.node_with(hosting).await
 }
 
 async fn enter(network: &Network, server: &Node) -> (Node, ActorRef<Shop>) {
@@ -209,7 +213,7 @@ async fn an_entity_on_another_member_is_refused_at_once_until_the_guest_connects
     for key in 0..20 {
         let shop = guest.entity::<Shop>(key.to_string());
         let Err(CallError::System(error)) = shop.visit().await else { continue };
-        assert_matches!(&error, SystemError::Unauthorized { why } if why.contains("another member"));
+        assert_matches!(&error, SystemError::BadAddress { why, .. } if why.contains("another member"));
         assert_eq!(shop.visit().exactly_once().await.unwrap_err(), CallError::System(error));
         elsewhere.push(shop);
     }

@@ -80,15 +80,20 @@ async fn a_user_neither_reads_the_result_for_the_key_of_another_nor_fills_its_li
     let server = server().await;
     let (_anna, annas) = account_of(&server, Some("anna")).await;
     let (_ben, bens) = account_of(&server, Some("ben")).await;
+    let (_carl, carls) = account_of(&server, Some("carl")).await;
     let (_stranger, strangers) = account_of(&server, None).await;
+    let refused = order(&strangers, 0).await;
+    assert!(
+        matches!(&refused, Err(CallError::System(SystemError::BadArguments { why, .. })) if why.contains("needs a user"))
+    );
     assert_eq!(order(&annas, 0).await, Ok(("anna".into(), 1)));
     let as_anna = bens.order().metadata("user", "anna").exactly_once().key(0).await;
     assert_eq!(as_anna, Err(CallError::Actor("not your account".into())));
     for key in 0..KEYS_MAX {
         assert_eq!(order(&bens, key).await, Err(CallError::Actor("not your account".into())));
-        assert_eq!(order(&strangers, key).await.unwrap().0, "");
+        assert_eq!(order(&carls, key).await.unwrap().0, "carl");
     }
-    assert!(is_full(&order(&bens, KEYS_MAX).await) && is_full(&order(&strangers, KEYS_MAX).await));
+    assert!(is_full(&order(&bens, KEYS_MAX).await) && is_full(&order(&carls, KEYS_MAX).await));
     assert_eq!(order(&annas, 1).await, Ok(("anna".into(), 7)));
     assert_eq!(order(&server.entity("anna"), 0).await, Ok((String::new(), 8)));
     let (_named, named) = account_of(&server, Some("guests")).await;

@@ -41,6 +41,8 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) returning_root: OnceLock<Weak<ActorCell<S>>>,
     /// Set by a [`shutdown`](crate::shutdown). Its system may share its settings with others, so it marks each actor.
     pub(crate) is_leaving: AtomicBool,
+    /// `true` while the start hook of a singleton runs.
+    pub(crate) is_starting_singleton: AtomicBool,
     /// `true` once a refused message was logged.
     pub(crate) has_refused: AtomicBool,
     /// The replies that the actor has delegated, if its system has no pool.
@@ -260,6 +262,7 @@ impl<S: ActorSystem> Default for EndListeners<S> {
             returning_root: OnceLock::new(),
             has_refused: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
+            is_starting_singleton: AtomicBool::new(false),
             overload: OnceLock::new(),
             delegations: OnceLock::new(),
             link_state,

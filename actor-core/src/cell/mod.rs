@@ -31,7 +31,7 @@
 //! | requests to stop, and the method under `#[on_stop]` | `stopping.rs`, `stop_hook.rs`, `end_errors.rs` |
 //! | what an end waits for, and how a shutdown waits for an end | `remains.rs`, `final_state.rs`, `plain_ends.rs`, `resigned.rs` |
 //! | the count of the program's references | `references.rs`, `counted.rs` |
-//! | which children a parent waits for | `children.rs`, `released.rs` |
+//! | which children and supervision trees end with an actor | `children.rs`, `released.rs`, `ties.rs` |
 //! | watchers and linked actors | `end_listeners.rs`, `links.rs`, `link_kind.rs` |
 //! | why an actor's own timers and streams do not keep it alive | `input_calls.rs` |
 //! | actors that go on after a panic | `panics.rs` |
@@ -93,6 +93,7 @@ mod state;
 pub(crate) mod stop_hook;
 pub(crate) mod stopping;
 mod task;
+pub(crate) mod ties;
 mod typed_actor;
 mod work;
 

@@ -1,6 +1,6 @@
 //! An actor, as the scopes of its calls know it.
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Weak, atomic::Ordering::Relaxed};
 
 use super::{ActorCell, CellCore, Counted};
 use crate::{
@@ -35,6 +35,10 @@ impl<S: ActorSystem> OpensScope for ActorCell<S> {
 
     fn ending(&self, method: &MethodInfo) -> MethodEnding {
         self.ending_of(method)
+    }
+
+    fn is_starting_singleton(&self) -> bool {
+        self.listeners.get().is_some_and(|listeners| listeners.is_starting_singleton.load(Relaxed))
     }
 }
 

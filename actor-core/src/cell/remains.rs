@@ -1,7 +1,7 @@
 //! The rule for every end: an actor has ended when all that it owns has been dropped.
 //!
 //! The state is dropped by its holder. Its inputs, timers, tasks and workers run elsewhere, so they are cancelled, and the
-//! announcement of the end waits for them. It also waits for the children that end with the state.
+//! announcement of the end waits for them. It also waits for the children and the supervision trees that end with the state.
 //!
 //! `CellState::end` drops the state, and returns these as its `Remains`.
 //!
@@ -25,6 +25,7 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture,
+    cell::ties::Ties,
     context::cancel::Latch,
     scheduler::{abandon::DropInLoop, deadline::within_limit},
     system::{SharedContext, internals},
@@ -43,6 +44,7 @@ pub(crate) enum Remains {
 struct OfContext<S: ActorSystem> {
     /// Set when the last task has been dropped. Inputs, timers and monitors are tasks, too.
     tasks: Option<Arc<Latch>>,
+    ties: Option<Ties>,
     children: Children<S>,
 }
 
@@ -57,11 +59,12 @@ impl Remains {
         }
         let tasks = shared.tasks.close();
         let children = mem::take(&mut *lock(&shared.children));
-        if tasks.is_none() && children.is_empty() {
+        let ties = shared.ties.get().cloned();
+        if tasks.is_none() && ties.is_none() && children.is_empty() {
             return Self::Nothing;
         }
         let children = Children { list: children.into_iter().map(Child::release).collect(), released };
-        Self::OfContext(Box::new(OfContext { tasks, children }))
+        Self::OfContext(Box::new(OfContext { tasks, ties, children }))
     }
 
     /// Returns the children that still have a cell.
@@ -103,7 +106,10 @@ impl Remains {
 
 impl<S: ActorSystem> OfContext<S> {
     async fn gone(self, actor: CellCore<S>, cell: Option<Arc<ActorCell<S>>>) {
-        // Tasks come first, because they may refer to the children.
+        // Trees and tasks come first, because they may refer to the children.
+        if let Some(ties) = self.ties {
+            ties.end(cell.as_deref()).await;
+        }
         if let Some(dropped) = self.tasks {
             await_tasks(&actor, dropped).await;
         }

@@ -33,7 +33,7 @@ struct Current<'a> {
 
 /// The most frequently needed facts, which can be read without access to the frame.
 ///
-/// The lowest bits are the flags from [`IN_METHOD`] to [`IN_OWN_SPAN`]. Above them is the
+/// The lowest bits are the flags from [`IN_METHOD`] to [`HAS_SENT`]. Above them is the
 /// number of calls that the method or the main work has made without waiting, since it was last polled. All this is one
 /// number because it is read just after it was written: the processor would stall if only a part of it had been written.
 #[derive(Clone, Copy)]
@@ -55,8 +55,10 @@ const IN_STORED_METHOD: u32 = 32;
 const IN_UNLOADING: u32 = 64;
 /// Set if the running method has a span of its own. Otherwise the current span may be that of another call.
 const IN_OWN_SPAN: u32 = 128;
+/// Set once a method whose change has to be saved has sent a message, or has started other work.
+const HAS_SENT: u32 = 256;
 /// One call in the count of a `Mode`: the first bit above the flags.
-const STEP: u32 = 256;
+const STEP: u32 = 512;
 
 impl Mode {
     /// Returns `true` if any bit of `flag` is set.
@@ -105,6 +107,8 @@ pub(crate) trait OpensScope: Named {
 
     /// Returns what becomes of `method` when its caller gives up.
     fn ending(&self, method: &MethodInfo) -> MethodEnding;
+
+    fn is_starting_singleton(&self) -> bool;
 }
 
 impl MethodFrame {
@@ -243,13 +247,24 @@ pub(crate) fn has_frame() -> bool {
 pub(crate) fn note_effect() {
     #[inline(never)]
     fn note() {
-        CURRENT.with(|current| match current.frame.scope() {
-            Some(scope) => scope.nested_calls().add_effect(),
-            None => current.frame.has_called.set(true),
-        });
+        note_sent();
+        if has_frame() {
+            CURRENT.with(|current| match current.frame.scope() {
+                Some(scope) => scope.nested_calls().add_effect(),
+                None => current.frame.has_called.set(true),
+            });
+        }
     }
-    if MODE.get().has(HAS_FRAME) {
+    if MODE.get().has(HAS_FRAME | IN_STORED_METHOD) {
         note();
+    }
+}
+
+/// Notes that the running method of a stored actor has done something that outlasts the loss of its change.
+pub(crate) fn note_sent() {
+    let mode = MODE.get();
+    if mode.has(IN_STORED_METHOD) {
+        MODE.set(Mode(mode.0 | HAS_SENT));
     }
 }
 
@@ -273,6 +288,12 @@ pub(crate) fn report_failure(error: OwnError<'_>) {
 /// Returns the waits of the actor whose method or hook this thread is polling.
 pub(super) fn current_waits() -> Option<Arc<Waits>> {
     if MODE.get().has(HAS_FRAME) { CURRENT.with(|current| current.actor?.waits()) } else { None }
+}
+
+/// Returns `true` if this thread is polling the method under `#[on_start]` of an actor from [`spawn_singleton`](crate::spawn_singleton).
+#[must_use]
+pub fn in_start_of_singleton() -> bool {
+    has_frame() && CURRENT.with(|current| current.actor.is_some_and(OpensScope::is_starting_singleton))
 }
 
 /// Returns `true` if this thread runs a method, hook or constructor of an actor. Messages sent there must not wait for
@@ -341,10 +362,11 @@ pub(crate) fn as_method<R>(run: impl FnOnce() -> R) -> R {
     run()
 }
 
-/// Runs `run` as a part of a method whose change has to be saved. Other actors that it calls do not inherit this.
+/// Runs `run` as a part of a method whose change has to be saved. Other actors that it calls do not inherit this. Also returns
+/// `true` if it [has sent](note_sent) something.
 #[cfg(feature = "entities")]
-pub(crate) fn as_stored_method<R>(run: impl FnOnce() -> R) -> R {
-    with_flag(IN_STORED_METHOD, run)
+pub(crate) fn as_stored_method<R>(run: impl FnOnce() -> R) -> (R, bool) {
+    with_flag(IN_STORED_METHOD, || (run(), MODE.get().has(HAS_SENT)))
 }
 
 #[inline]
@@ -365,7 +387,7 @@ pub(crate) fn in_unloading() -> bool {
 /// Runs `run` with `IN_STORED_METHOD` or `IN_UNLOADING`, and without the other of the two.
 #[cfg(feature = "entities")]
 fn with_flag<R>(flag: u32, run: impl FnOnce() -> R) -> R {
-    let kept = MODE.get().0 & !(IN_STORED_METHOD | IN_UNLOADING);
+    let kept = MODE.get().0 & !(IN_STORED_METHOD | IN_UNLOADING | HAS_SENT);
     let _restore = RestoreMode(MODE.replace(Mode(kept | flag)));
     run()
 }

@@ -27,6 +27,10 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// have run is repeated for at most an hour, because an entity does not keep results forever. It then fails with the
     /// outcome `Unknown`. That hour includes the time in which the machine sleeps, and any jump of its clock.
     ///
+    /// Only the entity's change and its posts take effect once. The method runs again if its change was lost in a move, or to a
+    /// failure of the store. If the entity refuses the change, as for a full outbox, a method that is `async` or has sent a
+    /// message is not repeated. The call then fails with the outcome `Unknown`.
+    ///
     /// If the method returns a [`Delegated`](crate::Delegated) reply that fails, its changes stay, and the call fails
     /// without being repeated.
     ///
@@ -81,7 +85,8 @@ impl<M: Method<A>, A: ?Sized + Callable> ExactlyOnce<'_, M, A> {
     ///
     /// The call fails with [`SystemError::BadArguments`](crate::SystemError::BadArguments) if the key is empty, if the actor is not an entity, or if the
     /// key was used by another [user](crate::Context::user), for another method or with other arguments. The order of a
-    /// map or a `HashSet` does not count there.
+    /// map or a `HashSet` does not count there. It fails in the same way if the entity's node neither trusts the caller nor has
+    /// named a user for it, because all such callers would share their keys.
     /// It fails with [`SystemError::Overloaded`](crate::SystemError::Overloaded) if the entity has a million keys of its user: see `Entities::keys_max`.
     ///
     /// An entity has room for 32 MiB of results, or 256 KiB in a store without entries. Beyond that, it removes the

@@ -10,9 +10,9 @@ use std::{
 
 use actor_wire::lock;
 
-#[cfg(feature = "entities")]
-use crate::context::frame::as_stored_method;
 use crate::context::frame::{in_stored_method, in_unloading};
+#[cfg(feature = "entities")]
+use crate::{MethodInfo, context::frame::as_stored_method};
 
 thread_local! {
     /// The change of the running method, once it was asked for.
@@ -69,21 +69,34 @@ impl PendingChange {
 /// Decides what becomes of a method's change. If it is dropped before that, the change is lost.
 #[cfg(feature = "entities")]
 #[derive(Default)]
-pub(crate) struct OpenChange(Option<PendingChange>);
+pub(crate) struct OpenChange {
+    pending: Option<PendingChange>,
+    /// `true` if the method has done something that a lost change does not take back.
+    pub(crate) has_effects: bool,
+}
 
 #[cfg(feature = "entities")]
 impl OpenChange {
+    /// Opens the change of a method, or of other work. What an `async` method does cannot be seen, so it counts as an effect.
+    pub(crate) fn of(method: Option<&MethodInfo>) -> Self {
+        Self { pending: None, has_effects: method.is_some_and(MethodInfo::is_async) }
+    }
+
     /// Runs a part of the method.
     pub(crate) fn during<R>(&mut self, run: impl FnOnce() -> R) -> R {
         // Swaps this method's change into the thread-local, and swaps it back afterwards, even after a panic.
-        self.0 = CURRENT.replace(self.0.take());
-        let _leave = DropGuard::new((), |()| self.0 = CURRENT.replace(self.0.take()));
-        as_stored_method(run)
+        self.pending = CURRENT.replace(self.pending.take());
+        let _leave = DropGuard::new(&mut self.pending, |pending| *pending = CURRENT.replace(pending.take()));
+        let (result, has_sent) = as_stored_method(run);
+        if has_sent {
+            self.has_effects = true;
+        }
+        result
     }
 
     /// Records whether the change was saved, and wakes the tasks that wait for that. Only the first call counts.
     pub(crate) fn decide(&mut self, is_saved: bool) {
-        let Some(change) = self.0.take() else { return };
+        let Some(change) = self.pending.take() else { return };
         let before = mem::replace(&mut *lock(&change.0), Fate::Decided { is_saved });
         if let Fate::Open(wakers) = before {
             for waker in wakers {

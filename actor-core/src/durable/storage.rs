@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::SystemTime};
 
-use actor_wire::{Instant, now};
+use actor_wire::{Instant, forms, now};
 use bytes::Bytes;
 
 use super::{
@@ -107,6 +107,9 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
 }
 
 /// The reply of a method, kept back until the actor's state is saved. If it is dropped, the call fails.
+///
+/// If the method is `async` or has sent a message, its call never fails as [`NotExecuted`](Outcome::NotExecuted), whatever error
+/// the storage gives.
 pub struct HeldReply {
     /// `None` once the reply is finished.
     answer: Option<Arc<dyn ReplyReceiver>>,
@@ -120,6 +123,14 @@ pub struct HeldReply {
     held_at: Instant,
     /// Keeps the call's span open until the reply.
     spans: Option<Box<JobSpans>>,
+}
+
+/// Why a change was not saved.
+#[derive(Clone, Copy)]
+enum Unsaved {
+    /// Another attempt may succeed.
+    Lost,
+    Refused,
 }
 
 impl HeldReply {
@@ -170,9 +181,29 @@ impl HeldReply {
         self.finish(Ok(()));
     }
 
-    /// Sends the reply, or the error if the state could not be saved.
+    /// Sends the reply, or the error if the store has failed or has another owner. `exactly_once` then repeats the call.
     pub fn finish(mut self, saved: Result<(), SystemError>) {
+        let saved = saved.map_err(|error| self.after_run(error, Unsaved::Lost));
         self.end(saved);
+    }
+
+    /// Fails the call because its change is not acceptable, as with too many posts. A method that has had effects is not repeated.
+    pub fn refuse(mut self, error: SystemError) {
+        let error = self.after_run(error, Unsaved::Refused);
+        self.end(Err(error));
+    }
+
+    /// Returns the error that the caller gets for a change which was not saved.
+    fn after_run(&self, error: SystemError, unsaved: Unsaved) -> SystemError {
+        match (self.method, error, unsaved) {
+            (_, error, _) if !self.change.has_effects => error,
+            (_, SystemError::Storage { actor, why, .. }, Unsaved::Lost) => {
+                SystemError::Storage { actor, why, outcome: Outcome::Unknown }
+            }
+            (Some(method), error, _) => forms::refused_change(method.name(), &error),
+            // Hooks and timers have no caller that could repeat them.
+            (None, error, _) => error,
+        }
     }
 
     fn end(&mut self, saved: Result<(), SystemError>) {

@@ -483,7 +483,7 @@ impl<A: DistributedActor> Saving<A> {
 impl<A: DistributedActor> AnyWork<A::System> for Saving<A> {
     fn run(&mut self, actor: &mut dyn AnyActor<A::System>) {
         if let Some(mut job) = self.take() {
-            let mut change = OpenChange::default();
+            let mut change = OpenChange::of(job.head.method);
             change.during(|| job.work.run(actor));
             let (actor, context) = TypedActor::open(actor);
             self.save(job.head.method, actor, context, change);
@@ -500,7 +500,7 @@ impl<A: DistributedActor> AnyWork<A::System> for Saving<A> {
             Self { job: None, answer, once, user: std::mem::take(&mut self.user), cell, purpose: self.purpose };
         Box::pin(async move {
             let Some(mut job) = job else { return };
-            let mut change = OpenChange::default();
+            let mut change = OpenChange::of(job.head.method);
             {
                 let mut method = job.work.begin(&mut *access);
                 poll_fn(|cx| change.during(|| method.as_mut().poll(cx))).await;

@@ -1,6 +1,6 @@
 //! Spawns actors.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak, atomic::Ordering::Relaxed};
 
 use super::options::SpawnOptions;
 use crate::{
@@ -10,6 +10,7 @@ use crate::{
         access::{TypedActor, no_state},
         options::CellOptions,
     },
+    context::frame::note_sent,
     lifecycle::hooks,
     system::SharedContext,
 };
@@ -55,6 +56,28 @@ pub fn try_spawn_with<A: DistributedActor, E>(
     let unstarted = UnstartedActor::new(system);
     let actor = init(&unstarted.context)?;
     Ok(unstarted.spawn(actor, options.for_single_actor()))
+}
+
+/// Spawns an actor of which a cluster has only one. For crates that run singletons.
+///
+/// Its method under `#[on_start]` cannot start a supervision tree that would outlive it.
+#[must_use = "an actor ends when the last reference to it is dropped"]
+pub fn spawn_singleton<A: DistributedActor>(system: &A::System, actor: A) -> ActorRef<A> {
+    let start = hooks::unattended(|actor: &mut A, context| {
+        let set_starting = |is_starting| {
+            if let Some(me) = context.me.0.upgrade() {
+                me.listeners().is_starting_singleton.store(is_starting, Relaxed);
+            }
+        };
+        Box::pin(async move {
+            set_starting(true);
+            hooks::run_start(actor, context).await;
+            set_starting(false);
+        })
+    });
+    let start = if A::HAS_ON_START { Some(start) } else { None };
+    let cell = UnstartedActor::new(system).spawn_cell(actor, CellOptions::plain(), None, start);
+    ActorRef::from_target(Target::resident(Local::of_cell(cell)))
 }
 
 /// An actor that is not spawned yet, with its id and its context. If dropped before `spawn`, it gives the id back.
@@ -188,6 +211,7 @@ impl<A: ?Sized + Callable> Context<A> {
         child: B,
         mut options: CellOptions<A::System>,
     ) -> ActorRef<B> {
+        note_sent();
         options.is_child = true;
         let child = UnstartedActor::new(&self.system).spawn(child, options);
         // `keep_child` returns `true` for an only child. The cell then gets the list, so that a shutdown finds it.

@@ -14,7 +14,7 @@ use super::main_task::MainTask;
 use crate::{
     ActorSystem, BoxFuture, Callable, CancelToken, Context,
     cell::{Job, panics::contained},
-    context::cancel::CancelOnDrop,
+    context::{cancel::CancelOnDrop, frame::note_sent},
     push_and_tidy,
     scheduler::cohort::Membership,
     system::SharedContext,
@@ -85,6 +85,7 @@ impl<A: ?Sized + Callable> Context<A> {
 impl<S: ActorSystem> SharedContext<S> {
     /// Lets `spawn` run a future as a task that ends with the state. Returns a token that ends it earlier.
     fn own(&self, future: BoxFuture<'static, ()>, spawn: &dyn Fn(BoxFuture<'static, ()>)) -> CancelToken {
+        note_sent();
         let token = CancelToken::new();
         let mut tokens = lock(&self.tokens);
         let ended = CancelOnDrop(token.clone());

@@ -114,6 +114,7 @@ impl<S: ActorSystem> Default for SharedContext<S> {
             wants_restart: Mutex::default(),
             tokens: Mutex::new(Some(Vec::new())),
             tasks: Cohort::default(),
+            ties: OnceLock::new(),
             entity: OnceLock::new(),
         }
     }
@@ -127,8 +128,9 @@ impl<S: ActorSystem> SharedContext<S> {
         children.len() == 1
     }
 
+    /// Returns `true` if the state has tasks, or other work is tied to it.
     pub(crate) fn has_tasks(&self) -> bool {
-        lock(&self.tokens).as_ref().is_some_and(|tokens| !tokens.is_empty())
+        self.ties.get().is_some() || lock(&self.tokens).as_ref().is_some_and(|tokens| !tokens.is_empty())
     }
 
     pub(crate) fn has_run_stop_hook(&self) -> bool {

@@ -10,7 +10,7 @@ use std::{
 
 use crate::{
     ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
-    cell::{ActorCell, Counted, ViewOf},
+    cell::{ActorCell, Counted, ViewOf, ties::Ties},
     scheduler::{actor_runtime::ActorRuntime, cohort::Cohort},
     system::target::ReferenceOptions,
 };
@@ -70,6 +70,8 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     pub(crate) tokens: Mutex<Option<Vec<CancelToken>>>,
     /// The tasks that have not been dropped yet.
     pub(crate) tasks: Cohort,
+    /// Set once work has been tied to the state.
+    pub(crate) ties: OnceLock<Ties>,
     /// What only the contexts of entities have.
     pub(crate) entity: OnceLock<Box<dyn Any + Send + Sync>>,
 }

@@ -15,6 +15,7 @@ use crate::{
         guest_methods::GuestSettings,
         names::{POOLED, PRIVATE, label},
         owners::Owners,
+        same_store::StoreCheck,
         table::HostedType,
         types::EntityType,
     },
@@ -34,7 +35,8 @@ impl NodeBuilder {
     /// The type's state is created with `Default` and stored with serde. A method with `&mut self` replies when its
     /// change is durable. A method with `&self` writes nothing.
     ///
-    /// In a cluster, the members that host the type share its entities. They must open the same store.
+    /// In a cluster, the members that host the type share its entities. They must open the same store: see
+    /// [below](#hosts-with-different-stores).
     ///
     /// Pass a store, or [`Entities`](EntityOptions) to set more than that. Needs the feature `entities`.
     ///
@@ -46,6 +48,21 @@ impl NodeBuilder {
     ///   or after 3.3 s of silence.
     /// - While an entity moves, a call that has no reply yet may be overtaken by later calls and messages. A call with a
     ///   stream as an argument may fail.
+    /// - If an entity returns to a host that it has only just left, the messages that were sent after it may be overtaken.
+    ///
+    /// # Hosts with different stores
+    /// When hosts meet, each claims a fresh row, and asks the other to look for it. That also tells a database from its clone. A host
+    /// of version 0.2.0, or one whose store is down, counts as having the same store.
+    ///
+    /// - A start waits up to a second to find the cluster, and then for the answer. It fails if a host that has loaded entities has
+    ///   another store.
+    /// - Between any other two hosts, the one that has saved entities stays. After that, a store with states counts, then a store that
+    ///   several hosts have, and then the earlier start.
+    /// - If the other one has started already, it is not ready, and the others run its entities. That lasts until it is restarted, or
+    ///   until a serving host has its store.
+    /// - If both have saved entities, both refuse until one is gone. But a single host yields to several that agree.
+    /// - A host that is not ready because it has not found its cluster loads nothing from a store without any state. Its calls wait for
+    ///   5 s, and then fail. This needs a store that can list its contents.
     ///
     /// # Costs
     /// Each method with `&mut self` asks the store whether its node is still the owner, even if it changes nothing. If
@@ -76,7 +93,7 @@ impl NodeBuilder {
         let host = Box::new(move |inner: &Arc<Inner>, guest_methods| {
             let node = Node::without_guard(inner.clone());
             let host = Host::<A>::erased(&node, inner.id, options, Arc::new(Owners(inner.clone())));
-            HostedType { ty: TypeId::of::<A>(), is_shared, guest_methods, former_kind, host }
+            HostedType { ty: TypeId::of::<A>(), guest_methods, former_kind, host, check: StoreCheck::new(kind) }
         });
         let stated_kind = name.into();
         self.entity_types.0.push(EntityType {

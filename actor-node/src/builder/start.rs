@@ -37,7 +37,7 @@ impl NodeBuilder {
     ///   it is `0.0.0.0`.
     /// - [`SystemError::BadAddress`] if an advertised address is `0.0.0.0`, or has the scheme of no listener.
     /// - [`SystemError::BadAddress`] without an address if the node cannot host a type of entities, for example because
-    ///   a stored field has been renamed.
+    ///   a stored field has been renamed, or because another host has another store.
     /// - [`SystemError::BadLimits`] if the limits contradict each other, or if the cluster's name or labels have an
     ///   invalid length.
     /// - [`SystemError::Unauthorized`] if the node's name is not in the certificates that it shows, or if it joins a cluster
@@ -144,10 +144,7 @@ impl NodeBuilder {
             accept::listen(&inner, listener, standing, shown.map(|(_, address)| address.without_secrets()).collect());
         }
         #[cfg(feature = "entities")]
-        if let Err(error) = crate::extensions::entities::placement::check_stores(&inner).await {
-            inner.close();
-            return Err(error);
-        }
+        Box::pin(crate::extensions::entities::same_store::clearance::check_stores(&inner)).await?;
         Ok(inner)
     }
 }

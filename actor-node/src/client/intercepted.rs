@@ -79,7 +79,13 @@ pub(crate) fn send(node: Node, interceptors: Arc<Interceptors>, request: Request
         passage.count();
     }
     let counted = (!is_one_way).then_some(method);
-    Box::pin(LeavingCall::of(passage, move |header| attempt(&node, &request, header), code_of, counted).run())
+    // A message may outlast the last reference to its entity or service.
+    let name = inner.extensions.route(&target).and_then(|route| route.hold(inner, &target));
+    let send = move |header| {
+        let _known = &name;
+        attempt(&node, &request, header)
+    };
+    Box::pin(LeavingCall::of(passage, send, code_of, counted).run())
 }
 
 /// Returns the queue of a request. Each reference has its own, so that its interceptors can call the same actor through another.

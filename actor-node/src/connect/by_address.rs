@@ -58,6 +58,7 @@ impl Inner {
         let connecting = Box::pin(async move {
             let link = inner.link_at(&address).await?;
             link.state::<IsRequested>().0.store(true, Relaxed);
+            inner.peers.set_requested(link.peer());
             Ok(link.peer())
         });
         Box::pin(self.runtimes.on_runtime(self.settings.call_timeout, connecting))

@@ -135,6 +135,8 @@ pub(super) struct KnownNode {
     pub(super) refusal: RefusalSpeed,
     /// `true` if the peer was found at an address, as a server is by its clients.
     pub(super) is_server: bool,
+    /// `true` if the program has asked for the peer with `Node::connect`, or for the node that it has replaced.
+    pub(super) is_requested: bool,
     /// `true` if the peer's latest connection has had a user. One that this node dials would have none, and would outlast a logout.
     pub(super) needs_login: bool,
     pub(super) dial: DialStage,

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    mem,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -274,12 +275,18 @@ impl Peers {
 
     /// Records that a node was restarted and has a new id.
     pub(crate) fn replaced(&self, old: NodeId, new: NodeId) {
-        let peers = &mut lock(&self.table).peers;
-        if let Some(peer) = peers.get_mut(&old) {
+        let mut table = lock(&self.table);
+        if let Some(peer) = table.peers.get_mut(&old) {
             peer.replaced_by = Some(new);
+            if mem::take(&mut peer.is_requested) {
+                let addresses = peer.addresses.clone();
+                let successor = table.named(new);
+                successor.is_requested = true;
+                successor.learn(addresses);
+            }
         }
         // That node has just answered. After a failback, the two would otherwise lead to each other for good.
-        if let Some(peer) = peers.get_mut(&new) {
+        if let Some(peer) = table.peers.get_mut(&new) {
             peer.replaced_by = None;
         }
     }
@@ -381,6 +388,18 @@ impl Peers {
     /// Returns `true` if this node has found the peer at an address, and no cluster looks after it.
     pub(crate) fn is_server(&self, node: NodeId) -> bool {
         lock(&self.table).peers.get(&node).is_some_and(|peer| peer.is_server && !peer.is_member)
+    }
+
+    /// Records that the program has asked for this node with `Node::connect`.
+    pub(crate) fn set_requested(&self, node: NodeId) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.is_requested = true;
+        }
+    }
+
+    #[cfg_attr(not(feature = "entities"), expect(dead_code, reason = "only the search for entities asks"))]
+    pub(crate) fn is_requested(&self, node: NodeId) -> bool {
+        lock(&self.table).peers.get(&node).is_some_and(|peer| peer.is_requested)
     }
 
     /// Returns `true` if a node with this address is connected or being dialed, or is a member, which may be at any time.
@@ -490,7 +509,7 @@ impl Peers {
         let mut table = lock(&self.table);
         let peer = if is_member { Some(table.named(node)) } else { table.peers.get_mut(&node).map(Box::as_mut) };
         let Some(peer) = peer else { return };
-        let was_member = std::mem::replace(&mut peer.is_member, is_member);
+        let was_member = mem::replace(&mut peer.is_member, is_member);
         if is_member && !was_member {
             table.members += 1;
         } else if was_member && !is_member {

@@ -3,11 +3,12 @@
 //! Interceptors have the last word on a call's user, after the hook `admit` and the login of the connection. Without those, a trusted
 //! peer may speak for any user, as a gateway does, and a guest speaks for none.
 //!
-//! The node puts the user into the metadata of the call, and into the hash of its idempotency key.
+//! The node puts the user into the metadata of the call, and into the hash of its idempotency key. A guest's key needs a user: its node
+//! id or its certificate could not stand in for one, because a client that repeats a call after a restart may have others.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use actor_core::{Header, OnceId, OneLine, SystemError};
+use actor_core::{CallScope, Header, MethodInfo, OnceId, OneLine, SystemError};
 use actor_wire::{
     RareFields,
     forms::{Chain, USER},
@@ -102,6 +103,11 @@ impl PeerLink {
         Ok(())
     }
 
+    /// Returns `true` if the peer is a guest, and neither its login, the hook nor an interceptor has given this call a user.
+    pub(crate) fn is_without_user(&self, call: &Header) -> bool {
+        !self.is_trusted() && call.parent.as_ref().and_then(CallScope::user).is_none()
+    }
+
     /// Returns `true` if the peer is a guest without a login, on a node that serves users.
     #[inline]
     pub(crate) fn is_stranger_among_users(&self) -> bool {
@@ -118,4 +124,12 @@ impl PeerLink {
         }
         Ok(())
     }
+}
+
+/// Returns the error for an idempotency key that all guests would share.
+#[cold]
+pub(crate) fn key_without_user(method: &MethodInfo) -> SystemError {
+    let why = "its idempotency key needs a user, because all guests would share it; let the server name one in a login, in \
+               `NodeBuilder::admit` or in an interceptor, or call `exactly_once()` without a key";
+    SystemError::BadArguments { method: method.name().into(), why: why.into() }
 }

@@ -381,6 +381,9 @@ impl Node {
     ///
     /// Calls connect by themselves, so a client usually needs only [`service`](Self::service).
     ///
+    /// A node that trusts no server looks for entities on the servers that it has named here. It asks its other peers only if all of
+    /// these have answered that they do not know the type.
+    ///
     /// If a host name has several IP addresses, the node tries the next one when one fails, or is silent for 250 ms. To
     /// reach a peer that has several addresses, it tries those with `mem` and `unix` first, and the others in the order
     /// in which it learned them.

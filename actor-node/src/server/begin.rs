@@ -10,6 +10,7 @@ use super::{
     serving::{ArrivedCall, LONG_ARGUMENTS},
 };
 use crate::{
+    guests::claims::key_without_user,
     message::{arguments::NodeDecoder, encoded::WrittenArguments},
     node::{Node, PeerLink, extension::BeginCall},
     operation_names::NODE_INSTANCE,
@@ -68,6 +69,10 @@ pub(crate) fn begin(link: &Arc<PeerLink>, callee: &CalledMethod, call: ArrivedCa
     let once_id = header.rare.as_ref().and_then(|rare| rare.once);
     // The result of a call that is to take effect once is stored before it is sent.
     let once = match once_id {
+        Some(id) if id.has_key() && link.is_without_user(&header) => {
+            reply.refuse(&header, key_without_user(info));
+            return None;
+        }
         Some(id) if instance != NODE_INSTANCE => Some(reply.record(id)),
         _ => None,
     };

@@ -160,6 +160,7 @@ impl SystemError {
             Self::Deadline { .. } => Code::DeadlineExceeded,
             Self::Cancelled => Code::Cancelled,
             Self::Deadlock { .. } => Code::Aborted,
+            Self::Service { .. } if forms::is_refused_change(self) => Code::Aborted,
             Self::Opaque { text } => forms::code_in(text).map_or(Code::Internal, |(code, _)| code),
             _ => match self.outcome() {
                 Outcome::NotExecuted => Code::Unavailable,

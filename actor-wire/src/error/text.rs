@@ -121,6 +121,9 @@ fn write_cause(error: &SystemError, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         }
         E::StartFailed { why } => write!(f, "the actor could not start: {why}"),
         E::Storage { actor, why, .. } => write!(f, "{actor}: {}", concealed::displayed(why)),
+        E::Service { method, why, .. } if forms::is_refused_change(error) => {
+            write!(f, "`{method}` has run, but {}", concealed::displayed(why))
+        }
         E::Service { method, why, .. } => {
             write!(f, "the service has failed at `{method}`: {}", concealed::displayed(why))
         }

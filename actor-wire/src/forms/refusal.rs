@@ -7,6 +7,9 @@ use crate::{NodeId, Outcome, SystemError};
 /// What stands before and behind the pause in the refusal of a caller that has exceeded its rate.
 const TOO_MANY: (&str, &str) = ("too many calls, try again in ", " s");
 
+/// What the reason of a [`refused_change`] begins with.
+pub(crate) const REFUSED_CHANGE: &str = "its change was not saved";
+
 /// A reason to refuse a call that the calling side acts on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refusal {
@@ -84,6 +87,22 @@ pub fn logged_out() -> SystemError {
 #[must_use]
 pub fn broken_interceptor(method: &str, why: &str) -> SystemError {
     SystemError::Service { method: method.into(), why: why.into(), outcome: Outcome::NotExecuted }
+}
+
+/// Returns the error for a method that has had effects, and whose entity has then refused its change. No caller repeats the call.
+#[must_use]
+pub fn refused_change(method: &str, cause: &SystemError) -> SystemError {
+    let why = match cause {
+        // The text of this error says that the method did not run.
+        SystemError::Storage { actor, why, .. } => format!("{REFUSED_CHANGE}: {actor}: {why}"),
+        cause => format!("{REFUSED_CHANGE}: {cause}"),
+    };
+    SystemError::Service { method: method.into(), why: why.into(), outcome: Outcome::Unknown }
+}
+
+/// Returns `true` for an error from [`refused_change`].
+pub(crate) fn is_refused_change(error: &SystemError) -> bool {
+    matches!(error, SystemError::Service { why, .. } if why.starts_with(REFUSED_CHANGE))
 }
 
 /// Returns the error with which a node refuses an operation that it does not have.

@@ -45,6 +45,7 @@ pub use self::{
         log::Log,
         table::{Table, TableEntry},
     },
+    commit::beacon::Beacon,
     host::{
         any_host::AnyHost,
         options::Entities,

@@ -27,7 +27,8 @@ use crate::{
 const LABEL_BYTES_MAX: usize = 1024;
 
 /// Its permission lets a peer take part in the cluster. Gossip has no replies, so a node asks this to learn of a refusal.
-static GOSSIP: Operation<(), ()> = Operation::new(Permission::new("distributed_actor::Node::gossip"), Needs::Nothing);
+pub(crate) static GOSSIP: Operation<(), ()> =
+    Operation::new(Permission::new("distributed_actor::Node::gossip"), Needs::Nothing);
 
 /// The cluster settings of a builder.
 #[derive(Default)]

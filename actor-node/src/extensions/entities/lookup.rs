@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use actor_core::{ActorId, AnyLocal, SystemError};
 use actor_entity::EntityId;
 use actor_wire::forms::{ASK_THERE, ASK_THERE_IF_KNOWN, StoreNews, is_about_entities};
+use tokio::time::timeout;
 
 use super::{
     names::{entity_named, not_hosted},
@@ -57,7 +58,7 @@ pub(crate) fn look_up_entity(link: &Arc<PeerLink>, sought: Sought, reply: Respon
 /// Returns the id under which peers call an entity, and a handle that keeps the entity alive until it is lent.
 ///
 /// If the entity belongs on another node, returns an id of that node with the instance `ASK_THERE` or
-/// `ASK_THERE_IF_KNOWN`. If the entity is still here, it is saved first. The answer also waits, for a limited time,
+/// `ASK_THERE_IF_KNOWN`. If the entity is still here, it is saved first. The answer also waits
 /// until the messages that this node has passed on to the entity have arrived.
 async fn find_entity(link: &PeerLink, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
     let inner = &link.inner;
@@ -77,15 +78,23 @@ async fn find_entity(link: &PeerLink, id: &EntityId) -> Result<(ActorId, Option<
         (owner, None) if owner == inner.id => Err(not_hosted(id)),
         (owner, host) => {
             if let Some(host) = host {
-                let left = async {
-                    host.let_go(id.key()).await;
+                timeout(LET_GO_WAIT_MAX, host.let_go(id.key())).await.map_err(|_| SystemError::ShuttingDown)?;
+                let delivered = deliver_messages(inner, id);
+                if link.peer() == owner {
                     // The entity's new node may be waiting for this answer before it gives its own.
-                    let _ = tokio::time::timeout(LET_GO_WAIT_MAX / 2, deliver_messages(inner, id)).await;
-                };
-                tokio::time::timeout(LET_GO_WAIT_MAX, left).await.map_err(|_| SystemError::ShuttingDown)?;
+                    let _ = timeout(LET_GO_WAIT_MAX / 2, delivered).await;
+                } else {
+                    delivered.await;
+                }
             }
-            let instance = if link.is_trusted() { ASK_THERE } else { ASK_THERE_IF_KNOWN };
-            Ok((ActorId::new(owner, instance), None))
+            if link.is_trusted() {
+                return Ok((ActorId::new(owner, ASK_THERE), None));
+            }
+            // A guest gives up on a host that it cannot reach, so it is not sent to one whose start may yet fail.
+            if Entities::of(inner).store_check(id.kind()).is_some_and(|check| check.doubts(inner, owner)) {
+                return Err(SystemError::ShuttingDown);
+            }
+            Ok((ActorId::new(owner, ASK_THERE_IF_KNOWN), None))
         }
     }
 }

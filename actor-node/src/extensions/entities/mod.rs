@@ -15,6 +15,7 @@ pub(crate) mod posts;
 pub(crate) mod reminders;
 pub(crate) mod requests;
 pub(crate) mod route;
+pub(crate) mod same_store;
 pub(crate) mod search;
 pub(crate) mod stand_ins;
 pub(crate) mod stopping;
@@ -35,6 +36,7 @@ use self::{
     lookup::look_up_entity,
     posts::{LONG_POST, POST, serve_long_posts, serve_posts},
     reminders::{REMIND, remind},
+    same_store::comparison::{LOOK_FOR_BEACON, look_for_beacon},
     table::Entities,
 };
 use crate::{
@@ -78,7 +80,12 @@ impl Node {
 
 impl Extension for Entities {
     fn operations(&self) -> Vec<Handler> {
-        let own = [REMIND.handler(remind), POST.handler(serve_posts), LONG_POST.handler(serve_long_posts)];
+        let own = [
+            REMIND.handler(remind),
+            POST.handler(serve_posts),
+            LONG_POST.handler(serve_long_posts),
+            LOOK_FOR_BEACON.handler(look_for_beacon),
+        ];
         let replaced = [LOOK_UP.handler(look_up_entity)].into_iter().chain(stopping::handlers());
         own.into_iter().chain(replaced).chain(requests::handlers()).collect()
     }

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use actor_core::{BoxFuture, NodeId, PostAddress, SystemError};
-use actor_entity::{Delivery, EntityId, Placement, Receipt};
+use actor_entity::{Delivery, EntityId, Placement, Receipt, StoreError};
 
 use super::{
     placement::{conflict, lets_go, owner_of},
     posts::deliver,
     reminders::{pass_reminders, reads_reminders},
-    stand_ins::{set_has_store, stand_ins},
+    same_store::clearance::clearance,
+    stand_ins::stand_ins,
     table::Entities,
     troubles::was_taken,
 };
@@ -36,7 +37,9 @@ impl Placement for Owners {
     }
 
     fn set_has_store(&self, kind: &str, has_store: bool) {
-        set_has_store(&self.0, kind, has_store);
+        if let Some(check) = Entities::of(&self.0).store_check(kind) {
+            check.set_works(&self.0, has_store);
+        }
     }
 
     fn was_taken(&self, id: &EntityId, owner: NodeId) {
@@ -49,6 +52,10 @@ impl Placement for Owners {
 
     fn refusal(&self, id: &EntityId) -> Option<String> {
         conflict(&board(&self.0).view(), id.kind())
+    }
+
+    fn clearance(&self, kind: &str) -> Option<BoxFuture<'static, Result<(), StoreError>>> {
+        clearance(&self.0, kind)
     }
 
     fn lets_go(&self, id: &EntityId, owner: NodeId) -> BoxFuture<'static, bool> {

@@ -17,7 +17,7 @@ use actor_entity::EntityId;
 use actor_wire::now;
 
 use super::{
-    names::{PRIVATE, can_stand_in, label, look_up_name, refused},
+    names::{PRIVATE, can_stand_in, label, look_up_name},
     table::Entities,
 };
 use crate::{
@@ -36,7 +36,7 @@ pub(super) const FINISH_TIME_MAX: Duration = Duration::from_mins(1);
 /// The pauses between questions to such an owner.
 const PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(200));
 /// How long a node that has just started waits for its cluster, before it takes entities from nodes that it does not know.
-const JOIN_TIME_MAX: Duration = Duration::from_secs(5);
+pub(super) const JOIN_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Returns the member that runs an entity: the one with the highest hash of member and entity. If a member joins or
 /// leaves, only the entities that it wins or had move.
@@ -90,8 +90,10 @@ pub(crate) fn owner_of(inner: &Inner, id: &EntityId) -> Option<NodeId> {
     let Some(first) = owner_among(members(), id) else {
         return if left.is_some() { owner(&current, id) } else { None };
     };
-    // If that member has lost its store, choose again among those that can stand in for it.
-    let lacks_store = |node| Entities::of(inner).moves.lacks_store(node, id.kind());
+    // If that member has lost its store, or may have another one, choose again among those that can stand in for it.
+    let entities = Entities::of(inner);
+    let is_unproven = |node| entities.store_check(id.kind()).is_some_and(|check| check.withholds_from(inner, node));
+    let lacks_store = |node| entities.moves.lacks_store(node, id.kind()) || (node != inner.id && is_unproven(node));
     if !lacks_store(first) {
         return Some(first);
     }
@@ -137,32 +139,6 @@ pub(crate) async fn lets_go(inner: &Arc<Inner>, id: &EntityId, owner: NodeId) ->
         tokio::time::sleep(pauses.take()).await;
     }
     true
-}
-
-/// How long a node looks for other members that host the same type, if its store belongs to it alone.
-const SEARCH_TIME_MAX: Duration = Duration::from_secs(1);
-
-/// Checks that no other member hosts a type whose store belongs to this node alone. First waits until the node has
-/// found a member or an attempt to join has failed, for at most `SEARCH_TIME_MAX`.
-pub(crate) async fn check_stores(inner: &Arc<Inner>) -> Result<(), SystemError> {
-    let hosts = Entities::of(inner).hosts();
-    let private = hosts.iter().filter(|hosted| !hosted.is_shared).map(|hosted| hosted.host.kind());
-    let kinds: Vec<_> = private.collect();
-    if kinds.is_empty() || !ClusterState::of(inner).has_contacts() {
-        return Ok(());
-    }
-    let is_alone = || board(inner).view().others().next().is_none() && board(inner).attempts.latest_failure().is_none();
-    let found = async {
-        while is_alone() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let _ = tokio::time::timeout(SEARCH_TIME_MAX, found).await;
-    let view = board(inner).view();
-    match kinds.iter().find_map(|kind| Some((kind, conflict(&view, kind)?))) {
-        Some((kind, why)) => Err(refused(kind, &why)),
-        None => Ok(()),
-    }
 }
 
 #[cfg(test)]

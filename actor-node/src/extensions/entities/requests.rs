@@ -11,7 +11,7 @@ use actor_wire::{forms::is_unknown_operation, later, now};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
-    guesses::peers_to_ask,
+    guesses::Candidates,
     names::{moving, not_hosted},
     placement::owner_of,
     table::Entities,
@@ -168,17 +168,17 @@ where
         let arguments = (kind.to_owned(), key.to_owned(), fields);
         let end = later(now(), inner.settings.call_timeout);
         let mut pauses = Pauses::OF_CALLS;
-        let mut attempts = 0;
+        let mut asked = Asked::default();
         loop {
-            let error = match self.attempt(inner, &id, &arguments, attempts).await {
+            let error = match self.attempt(inner, &id, &arguments, &mut asked).await {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
-            attempts += 1;
+            asked.note(error == not_hosted(&id));
             let may_repeat =
                 error.may_have_moved() && (self.effect != Effect::Changes || error.outcome() == Outcome::NotExecuted);
             // A type that no peer knows is more likely misspelled than away.
-            let is_unknown = error == not_hosted(&id) && attempts >= inner.peers.list().len();
+            let is_unknown = error == not_hosted(&id) && asked.attempts >= inner.peers.list().len();
             if !may_repeat || is_unknown || now() >= end || inner.stage() != NodeStage::Running {
                 return Err(error);
             }
@@ -189,14 +189,14 @@ where
         }
     }
 
-    /// Follows the request from this node to the one that serves it. `attempts` chooses the first peer to ask, if this
+    /// Follows the request from this node to the one that serves it. `asked` chooses the first peer to ask, if this
     /// node knows no host.
     async fn attempt(
         &'static self,
         inner: &Arc<Inner>,
         id: &EntityId,
         arguments: &(String, String, A),
-        attempts: usize,
+        asked: &mut Asked,
     ) -> Result<R, SystemError> {
         let mut node = inner.id;
         for _ in 0..=HOPS_MAX {
@@ -205,10 +205,7 @@ where
                     .await
                     .map_err(|error| explain(error, id, node))?
             } else if owner_of(inner, id).is_none() && Entities::of(inner).host(id.kind()).is_none() {
-                // Each attempt asks the next peer.
-                let peers = peers_to_ask(inner);
-                let peer = attempts.checked_rem(peers.len()).ok_or_else(|| not_hosted(id))?;
-                Served::Elsewhere(peers[peer].id.to_bits())
+                Served::Elsewhere(asked.next(inner).ok_or_else(|| not_hosted(id))?.to_bits())
             } else {
                 self.run_here(inner, id, arguments.2.clone(), inner.id).await?
             };
@@ -256,6 +253,34 @@ where
             tracing::info!(operation, %entity, %operator, "an operator has changed an entity");
         }
         Ok(Served::Here(answer))
+    }
+}
+
+/// The peers that one request has asked, on a node that knows no host.
+#[derive(Default)]
+struct Asked {
+    attempts: usize,
+    latest: Option<NodeId>,
+    /// The peers that have answered that they lack the type.
+    lacking: Vec<NodeId>,
+}
+
+impl Asked {
+    /// Returns the peer for the next attempt. They take turns.
+    fn next(&mut self, inner: &Inner) -> Option<NodeId> {
+        let Candidates { first, others } = Candidates::of(inner);
+        let are_first_done = !others.is_empty() && first.iter().all(|peer| self.lacking.contains(&peer.id));
+        let peers = if are_first_done { others } else { first };
+        self.latest = Some(peers[self.attempts.checked_rem(peers.len())?].id);
+        self.latest
+    }
+
+    /// Counts an attempt that has failed.
+    fn note(&mut self, lacks_type: bool) {
+        self.attempts += 1;
+        if lacks_type {
+            self.lacking.extend(self.latest.take());
+        }
     }
 }
 

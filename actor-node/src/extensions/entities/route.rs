@@ -58,6 +58,15 @@ impl Route for Entities {
             Ok(whereabouts) => whereabouts,
             Err(error) => return Sending::Later(failed(error)),
         };
+        // Earlier messages may wait in the mailbox for a load that is bound to fail. They are passed on only then, so a reference
+        // with interceptors lines up behind them, as any other does.
+        if request.is_intercepted
+            && let Some(host) = self.host(whereabouts.id.kind())
+            && host.is_present(whereabouts.id.key())
+            && !runs_here(inner, &request.target)
+        {
+            return Sending::Later(send_here(&Node::without_guard(inner.clone()), &whereabouts.id, request));
+        }
         // Only an `exactly_once` call has a limit on its wait. It uses calendar time, because the machine may sleep
         // meanwhile.
         let is_once = request.header.rare.as_ref().is_some_and(|rare| rare.once.is_some());
@@ -70,12 +79,9 @@ impl Route for Entities {
             } else if !request.target.is_entity() {
                 // The entity was found on another node, and the target is its id there.
                 return node.send(request, waker);
-            } else if request.is_one_way {
-                let entity = Self::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
-                run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request)
-            } else if Interceptors::of_call(&request.header).is_some() {
+            } else if request.is_one_way || Interceptors::of_call(&request.header).is_some() {
                 // A reference with interceptors never calls an entity directly.
-                call_here(node, &id, request)
+                send_here(node, &id, request)
             } else {
                 // The entity runs here. `arrive` lets references call it directly, and after this error the call is
                 // repeated as a local one.
@@ -160,10 +166,13 @@ impl Route for Entities {
     }
 }
 
-/// Runs an encoded call on an entity of this node. Sends it after the entity if that leaves before the call has run.
-fn call_here(node: &Node, id: &EntityId, request: Request) -> Replying {
-    arrive(&node.inner, id);
+/// Passes an encoded request to an entity of this node. It follows the entity if that leaves before the request has run.
+fn send_here(node: &Node, id: &EntityId, request: Request) -> Replying {
     let entity = Entities::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
+    if request.is_one_way {
+        return run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request);
+    }
+    arrive(&node.inner, id);
     let request = request.keep();
     let has_streams = request.has_streams();
     let running = run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request.copy_for(request.target));
@@ -215,11 +224,13 @@ pub(crate) async fn deliver_messages(inner: &Arc<Inner>, id: &EntityId) {
     let look_up = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
         let id = entity.clone();
         Box::pin(async move {
-            if let Some(actor) = there
-                && ask_behind(&node.inner, actor, &id, timeout).await == Ok(actor)
-            {
+            let Some(actor) = there else { return Ok(()) };
+            match ask_behind(&node.inner, actor, &id, timeout).await {
                 // The node keeps the actor for this reference, until it is dropped.
-                drop(node.inner.hold_from(actor.node(), &actor));
+                Ok(found) if found == actor => drop(node.inner.hold_from(actor.node(), &actor)),
+                // The entity is leaving that node, too, which may still have to pass the messages on.
+                Err(error @ SystemError::ShuttingDown) => return Err(error),
+                _ => {}
             }
             Ok(())
         })

@@ -8,13 +8,13 @@ use std::{
 use actor_core::{ActorId, BoxFuture, Header, NodeId, SystemError};
 use actor_entity::EntityId;
 use actor_wire::{
-    forms::{self, ASK_THERE, ASK_THERE_IF_KNOWN},
+    forms::{ASK_THERE, ASK_THERE_IF_KNOWN},
     lock, now,
 };
-use tokio::time::sleep;
+use tokio::time::{self, sleep};
 
 use super::{
-    guesses::is_final,
+    guesses::{is_final, is_known, lacks_type},
     names::{look_up_name, moving, not_hosted},
     placement::{FINISH_TIME_MAX, arrive, owner_of},
     table::Entities,
@@ -195,7 +195,11 @@ impl Whereabouts {
             if !matches!(answer, Err(SystemError::Deadline { .. } | SystemError::ShuttingDown)) {
                 confirm();
             }
-            let actor = answer?;
+            let actor = match answer {
+                // This was only a guess, and another peer may have the type.
+                Err(error) if clue.is_none() && misses == 0 && lacks_type(&error) => return Err(not_hosted(&self.id)),
+                answer => answer?,
+            };
             // The answer is either the entity itself, or a made-up id that names the node to ask next.
             if actor.node() == node && actor.instance() != ASK_THERE {
                 // Remember the node that was asked first, as a guess for other entities of this kind.
@@ -209,17 +213,25 @@ impl Whereabouts {
                 return Ok(Some(actor));
             }
             lock(&self.clues).found = None;
-            let queue = self.forwarder.queue();
-            if queue.unconfirmed.is_some() || !queue.has_waiting() {
+            let may_go_on = {
+                let queue = self.forwarder.queue();
+                queue.unconfirmed.is_none() && queue.has_waiting()
+            };
+            if !may_go_on {
                 lock(&self.clues).via = Some(actor.node());
                 return Ok(None);
             }
             node = actor.node();
-            if actor.instance() == ASK_THERE_IF_KNOWN
-                && inner.peers.attached(node).is_none()
-                && inner.peers.addresses(node).is_empty()
-            {
-                return Err(out_of_reach(&self.id));
+            if actor.instance() == ASK_THERE_IF_KNOWN && !is_known(inner, node) {
+                // A guest is told no address. But the host may have restarted at one that this node knows.
+                let have_all_answered = time::timeout(timeout, guesses.try_addresses(inner, &self.id, node)).await;
+                if !is_known(inner, node) {
+                    return Err(if have_all_answered == Ok(true) {
+                        out_of_reach(&self.id)
+                    } else {
+                        not_back(&self.id, node)
+                    });
+                }
             }
         }
         Err(moving(&self.id))
@@ -267,13 +279,19 @@ impl Drop for Whereabouts {
     }
 }
 
-/// Returns the error for an entity on a member whose address this node is not told.
+/// Returns the error for an entity on a member whose address this node is not told. No caller repeats it.
 fn out_of_reach(id: &EntityId) -> SystemError {
     let why = format!(
-        "{id} runs on another member of the cluster, and a guest reaches only the nodes that it has connected to; \
-         call the entity through an actor of the server, or set `NodeBuilder::trust` on the members"
+        "{id} runs on another member of the cluster, and a guest reaches only the nodes that it has connected to; connect to \
+         each host, call the entity through an actor of the server, or set `NodeBuilder::trust` on the members"
     );
-    forms::forbidden(&why)
+    SystemError::BadAddress { address: "".into(), why: why.into() }
+}
+
+/// Returns the error for an entity on a member that may be at an address which has not answered.
+fn not_back(id: &EntityId, member: NodeId) -> SystemError {
+    let why = format!("{id} runs on this member of the cluster, and not all hosts that this guest knows have answered");
+    SystemError::Connect { address: format!("node {member}").into(), why: why.into() }
 }
 
 /// Returns the destination of an actor. Its handle of the node is a new one, without a link: a link may keep the entity

@@ -12,7 +12,7 @@ use actor_entity::{AnyHost, EntityId};
 use actor_wire::{forms, lock};
 use futures_util::future::join_all;
 
-use super::{guesses::Guesses, guest_methods::GuestMethods, moves::Moves, search::Whereabouts};
+use super::{guesses::Guesses, guest_methods::GuestMethods, moves::Moves, same_store::StoreCheck, search::Whereabouts};
 use crate::{
     node::{Node, PeerLink},
     snapshot::EntityTypeSnapshot,
@@ -37,13 +37,12 @@ pub(crate) struct Entities {
 /// A type of entities that the node hosts.
 pub(crate) struct HostedType {
     pub(crate) ty: TypeId,
-    /// `false` if the store belongs to this node alone.
-    pub(crate) is_shared: bool,
     /// `None` if the type is closed to guests.
     pub(crate) guest_methods: Option<GuestMethods>,
     /// The kind that it has in states and references which version 0.1.0 has stored, if that is another one.
     pub(crate) former_kind: Option<&'static str>,
     pub(crate) host: Arc<dyn AnyHost<Node>>,
+    pub(crate) check: Arc<StoreCheck>,
 }
 
 impl HostedType {
@@ -64,6 +63,10 @@ impl Entities {
 
     pub(crate) fn host(&self, kind: &str) -> Option<Arc<dyn AnyHost<Node>>> {
         self.hosts().iter().find(|hosted| hosted.host.kind() == kind).map(|hosted| hosted.host.clone())
+    }
+
+    pub(crate) fn store_check(&self, kind: &str) -> Option<Arc<StoreCheck>> {
+        self.hosts().iter().find(|hosted| hosted.host.kind() == kind).map(|hosted| hosted.check.clone())
     }
 
     /// Returns `true` if this node hosts entities of this kind, and lets guests reach them.

@@ -33,6 +33,9 @@ pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
         if let Some(why) = report.refusal {
             let message = format!("this program must not load the entities of {kind}: {why}");
             problems.push(Problem::new(ProblemKind::UnreadableState, BLOCKS_READINESS, message));
+        } else if let Some(why) = hosted.check.refusal() {
+            let message = format!("this node loads no entities of {kind}: {why}");
+            problems.push(Problem::new(ProblemKind::StoreDown, BLOCKS_READINESS, message));
         } else if let Some(error) = report.outage {
             let message = format!("the store of {kind} does not work: {error}");
             problems.push(Problem::new(ProblemKind::StoreDown, BLOCKS_READINESS, message));

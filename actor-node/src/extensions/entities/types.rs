@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use super::{
     guest_methods::{GuestMethods, GuestSettings},
     names::refused,
+    same_store::comparison::Comparison,
     table::{Entities, HostedType},
     troubles::log_unclaimed_states,
 };
@@ -79,6 +80,10 @@ impl EntityTypes {
         on_each_host(inner, |host| host.compare_program()).await?;
         on_each_host(inner, |host| host.start()).await?;
         DropGuard::dismiss(closing);
+        for hosted in &*Entities::of(inner).hosts() {
+            let comparison = Comparison::new(inner, hosted);
+            inner.clone().run_until_closed(|_| comparison.run());
+        }
         inner.clone().run_until_closed(follow_members);
         inner.clone().run_until_closed(log_unclaimed_states);
         Ok(())

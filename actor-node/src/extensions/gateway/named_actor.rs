@@ -151,7 +151,7 @@ impl NamedActor {
         let (mut encoded, mut handler) = EncodedCall::new(&self.inner, method);
         let mut running: BoxFuture<'static, ()> = Box::pin(async move {
             let length = arguments.body.len();
-            let begin = |call, _: Option<&str>| actor.begin_call(method, arguments, written, call, None, None);
+            let begin = |call, _: Option<&str>| Ok(actor.begin_call(method, arguments, written, call, None, None));
             handler.send(actor.call_intercepted(method, length, call, None, begin).await);
         });
         if now_or_never(running.as_mut()).is_none() {
@@ -169,7 +169,8 @@ impl NamedActor {
 
     /// Takes a call through the node's interceptors, with `token` as its credential. `length` is that of its arguments.
     ///
-    /// `begin` makes the call with [`begin_call`](Self::begin_call) once they have let it in. It also gets the user that they have named.
+    /// `begin` makes the call with [`begin_call`](Self::begin_call) once they have let it in, or refuses it. It also gets the user that
+    /// they have named.
     #[doc(hidden)]
     pub async fn call_intercepted(
         &self,
@@ -177,7 +178,7 @@ impl NamedActor {
         length: usize,
         mut call: IncomingCall,
         token: Option<&str>,
-        begin: impl FnOnce(IncomingCall, Option<&str>) -> EncodedCall,
+        begin: impl FnOnce(IncomingCall, Option<&str>) -> Result<EncodedCall, SystemError>,
     ) -> Result<Encoded, CallError<Encoded>> {
         let repeat = call.repeat.take();
         let once = call.once.take();
@@ -190,7 +191,7 @@ impl NamedActor {
         }
         call.repeat = repeat;
         call.once = once;
-        let result = async { begin(call, user.as_deref()).await }.instrument(span).await;
+        let result = async { begin(call, user.as_deref())?.await }.instrument(span).await;
         match &result {
             Ok(_) => observer.replied(None),
             Err(CallError::Actor(error)) => {

@@ -74,9 +74,9 @@ impl Admission {
         lock(&self.foreign_names).clone()
     }
 
-    /// Returns `true` if the store has failed the latest attempt, and the program has not been compared.
-    pub(crate) fn lacks_store(&self) -> bool {
-        matches!(self.verdict(), Verdict::Open(Some(_)))
+    /// Returns the store's error if that has failed the latest attempt, and the program has not been compared.
+    pub(crate) fn outage(&self) -> Option<StoreError> {
+        if let Verdict::Open(error) = self.verdict() { error } else { None }
     }
 
     /// Compares the program, and records nothing. A node does that for all its types first, so that it records none if one is

@@ -156,6 +156,7 @@ impl<S: ActorSystem> Committer<S> {
         if changes.iter().any(|(change, _)| change.record.remind_at.is_some()) {
             self.alarm.note_used();
         }
+        let has_entities = changes.iter().any(|(change, _)| change.id.kind() != OWN_KINDS);
         let edits: usize = changes.iter().map(|(_, edits)| edits.len()).sum();
         let entries_touched = edits.saturating_add(removed);
         let limits = u32::try_from(entries_touched / EDITS_PER_LIMIT + 1).unwrap_or(u32::MAX);
@@ -164,7 +165,7 @@ impl<S: ActorSystem> Committer<S> {
             Some(store) => store.save_with(changes),
             None => Box::pin(std::future::ready(Err(StoreError::new(NO_ENTRIES)))),
         });
-        written.await.inspect(|_| self.meter.has_answered())
+        written.await.inspect(|_| self.meter.has_written(has_entities))
     }
 
     /// Gives an entity up, after its changes are saved.

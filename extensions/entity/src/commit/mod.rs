@@ -2,6 +2,7 @@
 
 pub(crate) mod admission;
 pub(crate) mod batches;
+pub(crate) mod beacon;
 pub(crate) mod committer;
 pub(crate) mod kinds;
 pub(crate) mod probe;

@@ -353,7 +353,7 @@ impl<S: ActorSystem> Activation<S> {
         if let Some(actor) = self.actor.upgrade() {
             actor.stop_now();
         }
-        reply.finish(Err(error));
+        reply.refuse(error);
     }
 
     /// Takes no more changes.

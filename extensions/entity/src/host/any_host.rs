@@ -2,7 +2,10 @@
 
 use actor_core::{ActorSystem, AnyLocal, BoxFuture, NodeId, SystemError};
 
-use crate::{Delivery, EntityId, EntityReport, KeyRange, OpenPost, Receipt, RunPost, StoreReport, Watch};
+use crate::{
+    Beacon, Delivery, EntityId, EntityReport, Epoch, KeyRange, OpenPost, Receipt, RunPost, StoreError, StoreReport,
+    Watch,
+};
 
 /// A [`Host`](crate::Host) without its type.
 pub trait AnyHost<S: ActorSystem>: Send + Sync {
@@ -48,6 +51,21 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
         StoreReport::default()
     }
 
+    /// Claims the row of a beacon in the store, and returns its epoch.
+    fn set_beacon(&self, beacon: Beacon) -> BoxFuture<'_, Result<Epoch, StoreError>>;
+
+    /// Returns `true` if the store has this beacon.
+    fn sees_beacon(&self, beacon: Beacon) -> BoxFuture<'_, Result<bool, StoreError>>;
+
+    /// Releases the row of a beacon that this host has set.
+    fn remove_beacon(&self, beacon: Beacon, epoch: Epoch) -> BoxFuture<'_, ()>;
+
+    /// Returns `true` if the store has no state of any type. Returns `false` if it cannot list its contents.
+    fn is_store_empty(&self) -> BoxFuture<'_, bool>;
+
+    /// Unloads each entity when its running method has ended. Its next call loads it again.
+    fn unload_entities(&self);
+
     /// Returns at most `limit` loaded entities whose keys contain `text`. The one with this very key is the first.
     fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
         let _ = (text, limit);
@@ -63,6 +81,10 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
         let _ = key;
         false
     }
+
+    /// Returns `true` if this node's references put their calls into the entity's mailbox. After a move, they do so until a load
+    /// that has begun is over.
+    fn is_present(&self, key: &str) -> bool;
 
     /// Has each loaded entity check, before its next method, that no other node has taken it over. Called when a division
     /// of the network has ended.

@@ -34,10 +34,13 @@ use tokio::{
 };
 
 use crate::{
-    Claim, Claimed, Delivery, EntityId, EntityReport, Epoch, KeyRange, OpenPost, Placement, Receipt, Record, RunPost,
-    StoreError, StoreReport,
+    Beacon, Claim, Claimed, Delivery, EntityId, EntityReport, Epoch, KeyRange, OpenPost, Placement, Receipt, Record,
+    RunPost, StoreError, StoreReport,
     commit::{
-        admission::Admission, committer::Committer, kinds::list_kinds_regularly, probe::StoreProbe,
+        admission::Admission,
+        committer::Committer,
+        kinds::{self, list_kinds_regularly},
+        probe::StoreProbe,
         sweep::sweep_regularly,
     },
     host::{
@@ -188,9 +191,13 @@ impl<S: ActorSystem> HostCore<S> {
     }
 
     /// Makes this node the owner of an entity, and reads its state. A former owner is asked to let go of the entity,
-    /// and is replaced anyway after `LET_GO_TIME_MAX`. Fails if this program must not use the states of its type.
+    /// and is replaced anyway after `LET_GO_TIME_MAX`. Fails if this program must not use the states of its type, or this store.
     pub(crate) async fn claim(&self, id: &EntityId) -> Result<(Epoch, Option<Record>, Option<RowVersion>), StoreError> {
         self.committer.admission.admit(&self.committer).await.inspect_err(|_| self.watch_store())?;
+        if let Some(clearance) = self.placement.clearance(&self.kind) {
+            clearance.await?;
+            self.check_placement(id)?;
+        }
         let mut replaces = None;
         let mut pauses = PAUSES;
         let patience_ends = Instant::now() + LET_GO_TIME_MAX;
@@ -209,14 +216,20 @@ impl<S: ActorSystem> HostCore<S> {
                 // Boxed, like all rare waits of a load: above 1 KiB, its future would miss the allocator's caches.
                 Box::pin(sleep(pauses.take())).await;
             }
-            if self.is_closed() {
-                return Err(StoreError::new("the node is shutting down"));
-            }
             // This node may have learned meanwhile that the former owner is the right one.
-            if !self.placement.is_here(id) {
-                return Err(StoreError::new("it has moved to another node"));
-            }
+            self.check_placement(id)?;
         }
+    }
+
+    /// Checks after a wait that this node may still take an entity.
+    fn check_placement(&self, id: &EntityId) -> Result<(), StoreError> {
+        if self.is_closed() {
+            return Err(StoreError::new("the node is shutting down"));
+        }
+        if !self.placement.is_here(id) {
+            return Err(StoreError::new("it has moved to another node"));
+        }
+        Ok(())
     }
 
     /// Returns an entity and its actor. Returns `None` only while the host is dropped.
@@ -336,10 +349,7 @@ impl<S: ActorSystem> HostCore<S> {
         loop {
             let mut all_unloaded = pin!(self.all_unloaded.notified());
             all_unloaded.as_mut().enable();
-            let entities = lock(&self.loaded).all();
-            for entity in &entities {
-                entity.unload();
-            }
+            self.unload_entities();
             if lock(&self.loaded).count == 0 {
                 break;
             }
@@ -393,7 +403,7 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
         Box::pin(async {
             let admission = &self.committer.admission;
             // The start waits for a store that is down only once. The probe admits the program when the store is back.
-            if admission.lacks_store() || admission.record(&self.committer).await.is_err() {
+            if admission.outage().is_some() || admission.record(&self.committer).await.is_err() {
                 self.watch_store();
             }
             if let Some(why) = admission.refusal() {
@@ -431,6 +441,29 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
         StoreReport { failing_posts, damage, refusal, unhandled_reminders, ..self.committer.meter.report() }
     }
 
+    fn set_beacon(&self, beacon: Beacon) -> BoxFuture<'_, Result<Epoch, StoreError>> {
+        Box::pin(async move { beacon.set(&self.committer).await.inspect_err(|_| self.watch_store()) })
+    }
+
+    fn sees_beacon(&self, beacon: Beacon) -> BoxFuture<'_, Result<bool, StoreError>> {
+        Box::pin(beacon.is_in(&self.committer))
+    }
+
+    fn remove_beacon(&self, beacon: Beacon, epoch: Epoch) -> BoxFuture<'_, ()> {
+        Box::pin(beacon.remove(&self.committer, epoch))
+    }
+
+    fn is_store_empty(&self) -> BoxFuture<'_, bool> {
+        Box::pin(kinds::is_empty(&self.committer))
+    }
+
+    fn unload_entities(&self) {
+        let entities = lock(&self.loaded).all();
+        for entity in &entities {
+            entity.unload();
+        }
+    }
+
     fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
         let exact = self.known(text).map(|(entity, _)| entity);
         let loaded = lock(&self.loaded).all();
@@ -453,6 +486,10 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
             entity.presence.set_here(true);
         }
         is_here
+    }
+
+    fn is_present(&self, key: &str) -> bool {
+        self.known(key).is_some_and(|(entity, _)| entity.presence.is_here())
     }
 
     fn check_owned(&self) {

@@ -2,7 +2,7 @@
 
 use actor_core::{BoxFuture, NodeId, PostAddress, SystemError};
 
-use crate::{Delivery, EntityId, Receipt};
+use crate::{Delivery, EntityId, Receipt, StoreError};
 
 /// Decides which node runs an entity. For actor systems.
 pub trait Placement: Send + Sync + 'static {
@@ -40,6 +40,13 @@ pub trait Placement: Send + Sync + 'static {
 
     /// Returns why this node must not load the entity, or `None` if it may.
     fn refusal(&self, id: &EntityId) -> Option<String>;
+
+    /// Returns a future if this node does not know yet whether it may use its store for this kind. Each load waits for it, and fails
+    /// with its error.
+    fn clearance(&self, kind: &str) -> Option<BoxFuture<'static, Result<(), StoreError>>> {
+        let _ = kind;
+        None
+    }
 
     /// Asks the entity's owner to save it and to let it go. Returns `false` if the owner needs more time, and `true` if
     /// it has let go, or cannot be expected to.

@@ -29,6 +29,8 @@ pub struct StoreReport {
     pub damage: Option<StoreError>,
     /// Why this program must not load the entities: its type would lose values that earlier programs have stored.
     pub refusal: Option<Box<str>>,
+    /// `true` once the host has written an entity to the store.
+    pub has_saved: bool,
     /// The number of requests in each latency bucket: see [`LATENCY_BOUNDS`].
     pub latencies: [u64; LATENCY_BUCKETS],
     /// The sum of all latencies, in seconds.
@@ -157,6 +159,21 @@ impl StoreMeter {
             }
             _ => {}
         }
+    }
+
+    /// Notes that the store has answered a write, which may have had entities.
+    pub(crate) fn has_written(&self, has_entities: bool) {
+        let mut state = self.lock();
+        state.answered_at = Instant::now();
+        if has_entities {
+            state.report.has_saved = true;
+        }
+    }
+
+    /// Returns `true` if the store had states when it was last listed, or has got one from this host.
+    pub(crate) fn knows_of_states(&self) -> bool {
+        let report = &self.lock().report;
+        report.has_saved || !report.kinds.is_empty()
     }
 
     pub(crate) fn set_kinds(&self, kinds: Vec<String>) {

@@ -6,8 +6,8 @@ use actor_core::{ActorId, ActorSystem, AnyLocal, BoxFuture, DistributedActor, No
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
-    AnyHost, Delivery, Entities, EntityId, EntityReport, KeyRange, OpenPost, Placement, Receipt, RunPost, StoreReport,
-    Watch,
+    AnyHost, Beacon, Delivery, Entities, EntityId, EntityReport, Epoch, KeyRange, OpenPost, Placement, Receipt,
+    RunPost, StoreError, StoreReport, Watch,
     host::{HostCore, entity_type::erase},
 };
 
@@ -74,6 +74,26 @@ where
         self.0.store_report()
     }
 
+    fn set_beacon(&self, beacon: Beacon) -> BoxFuture<'_, Result<Epoch, StoreError>> {
+        self.0.set_beacon(beacon)
+    }
+
+    fn sees_beacon(&self, beacon: Beacon) -> BoxFuture<'_, Result<bool, StoreError>> {
+        self.0.sees_beacon(beacon)
+    }
+
+    fn remove_beacon(&self, beacon: Beacon, epoch: Epoch) -> BoxFuture<'_, ()> {
+        self.0.remove_beacon(beacon, epoch)
+    }
+
+    fn is_store_empty(&self) -> BoxFuture<'_, bool> {
+        self.0.is_store_empty()
+    }
+
+    fn unload_entities(&self) {
+        self.0.unload_entities();
+    }
+
     fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
         self.0.search(text, limit)
     }
@@ -84,6 +104,10 @@ where
 
     fn arrive(&self, key: &str) -> bool {
         self.0.arrive(key)
+    }
+
+    fn is_present(&self, key: &str) -> bool {
+        self.0.is_present(key)
     }
 
     fn check_owned(&self) {

@@ -52,7 +52,8 @@ use crate::{Edit, KeyRange, store::key_range::least};
 /// Nodes also write rows of their own. The row `distributed-actor/names/<type>` has the names of a type's fields, with which
 /// each node compares its own when it starts. After an error, a node writes `distributed-actor/probe` to test whether the
 /// store works again. A store with more than a thousand rows also has a row `distributed-actor/checked/<type>`, which
-/// notes that the times at which that type's rows are due were checked.
+/// notes that the times at which that type's rows are due were checked. When hosts meet, each claims and releases a row
+/// `distributed-actor/beacon/..`, to test whether they have the same store.
 ///
 /// # Restores
 /// The stores of this library notice that they were restored from a backup, because each change names the version of

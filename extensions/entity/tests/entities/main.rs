@@ -5,8 +5,10 @@
 mod bank;
 mod batches;
 mod chats;
+mod clients;
 mod cluster;
 mod collections;
+mod different_stores;
 mod effects;
 mod endings;
 mod exports;
@@ -51,3 +53,4 @@ mod tripwire;
 mod trouble;
 mod type_changes;
 mod unknown_fields;
+mod unsaved_changes;

@@ -38,15 +38,7 @@ impl Restorable {
     }
 
     pub(crate) fn restore(&self, backup: &Backup) {
-        let store = MemoryStore::new();
-        for request in backup.0.iter().cloned() {
-            match request {
-                Request::Claim(owner, claims) => drop(now(store.claim(owner, claims))),
-                Request::Save(changes) => drop(now(store.save_with(changes))),
-                Request::Release(held) => now(store.release(held)),
-            }
-        }
-        *self.content.lock().unwrap() = (store, backup.clone());
+        *self.content.lock().unwrap() = (backup.to_store(), backup.clone());
     }
 
     fn run<T: Send + 'static>(
@@ -60,6 +52,21 @@ impl Restorable {
         };
         // Versions do not reach another task.
         if self.lacks_versions { Box::pin(async { tokio::spawn(request).await.unwrap() }) } else { Box::pin(request) }
+    }
+}
+
+impl Backup {
+    /// Returns a clone of the store as it was.
+    pub(crate) fn to_store(&self) -> MemoryStore {
+        let store = MemoryStore::new();
+        for request in self.0.iter().cloned() {
+            match request {
+                Request::Claim(owner, claims) => drop(now(store.claim(owner, claims))),
+                Request::Save(changes) => drop(now(store.save_with(changes))),
+                Request::Release(held) => now(store.release(held)),
+            }
+        }
+        store
     }
 }
 

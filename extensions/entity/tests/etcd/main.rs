@@ -6,12 +6,17 @@ mod access;
 #[path = "../entities/chats.rs"]
 #[allow(dead_code, reason = "the tests of entities use all of it")]
 mod chats;
+mod different_stores;
+#[path = "../entities/failing_over.rs"]
+mod failing_over;
 mod limits;
 #[path = "../entities/removal.rs"]
 mod removal;
 mod restores;
 mod rows;
 mod servers;
+#[path = "../entities/two_hosts.rs"]
+mod two_hosts;
 
 use std::{
     sync::{

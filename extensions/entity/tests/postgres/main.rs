@@ -7,7 +7,10 @@ mod addresses;
 #[path = "../entities/chats.rs"]
 #[allow(dead_code, reason = "the tests of entities use all of it")]
 mod chats;
+mod different_stores;
 mod entries;
+#[path = "../entities/failing_over.rs"]
+mod failing_over;
 mod failover;
 mod health;
 mod histories;
@@ -27,6 +30,8 @@ mod restores;
 mod server;
 mod shop;
 mod table;
+#[path = "../entities/two_hosts.rs"]
+mod two_hosts;
 
 use std::{
     sync::{

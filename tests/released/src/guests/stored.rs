@@ -8,6 +8,7 @@ use crate::{
     PATIENCE,
     rooms::stored::CENTURY,
     store::{self, Store},
+    users::needs_user,
     wire::Peer,
 };
 
@@ -26,6 +27,11 @@ pub async fn write_ahead(address: &str) {
     tokio::time::advance(CENTURY).await;
     tokio::time::resume();
     let scene = Scene::begin(store::open(address).await).await;
+    let window = scene.guest.entity::<Seat>("window");
+    // All fixtures have the same number of bookings.
+    if needs_user(&window.book().exactly_once().key("order").await) {
+        window.book().exactly_once().await.unwrap();
+    }
     scene.guest_and_program_have_their_own_results().await;
     scene.guest.entity::<Seat>("window").keep(scene.callback.clone().into()).await.unwrap();
 
@@ -61,9 +67,10 @@ impl Scene {
     }
 
     async fn guest_and_program_have_their_own_results(&self) {
-        for (node, booking) in [(&self.guest, 1), (&self.server, 2)] {
-            assert_eq!(node.entity::<Seat>("window").book().exactly_once().key("order").await, Ok(booking));
-        }
+        let book = async |node: &Node| node.entity::<Seat>("window").book().exactly_once().key("order").await;
+        let of_guest = book(&self.guest).await;
+        assert!(of_guest == Ok(1) || needs_user(&of_guest), "{of_guest:?}");
+        assert_eq!(book(&self.server).await, Ok(2));
     }
 
     async fn end(self) {

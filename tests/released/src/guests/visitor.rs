@@ -12,6 +12,7 @@ use tokio::{
 use super::{Lobby, Safe, Seat, with_secret};
 use crate::{
     PATIENCE,
+    users::needs_user,
     wire::{Named, Peer},
 };
 
@@ -80,7 +81,7 @@ impl Guest {
         assert_eq!(self.lobby.user().await.unwrap().as_deref(), user);
         self.each_call_runs_on_a_clone().await;
         self.reaches_only_what_it_was_given().await;
-        self.reaches_only_open_entities().await;
+        self.reaches_only_open_entities(user).await;
         self.comes_back_without_its_references_after_a_logout().await;
         self.node.shutdown().await;
     }
@@ -107,11 +108,12 @@ impl Guest {
         assert_eq!(self.given.name().await.unwrap(), "given");
     }
 
-    async fn reaches_only_open_entities(&self) {
+    async fn reaches_only_open_entities(&self, user: Option<&str>) {
         let key = self.node.id().to_string();
         let seat = self.node.entity::<Seat>(key.clone());
         for _ in 0..2 {
-            assert_eq!(seat.book().exactly_once().key("first").await, Ok(1));
+            let booking = seat.book().exactly_once().key("first").await;
+            assert!(booking == Ok(1) || (user.is_none() && needs_user(&booking)), "{booking:?}");
         }
         seat.keep(self.node.spawn(Peer::create("seated".into())).into()).await.unwrap();
         assert_eq!(seat.call_back().await.unwrap(), [Some("seated".into())]);

@@ -4,7 +4,9 @@ pub mod stored;
 pub mod visitor;
 
 use axum::Router;
-use distributed_actor::{ActorRef, Context, Login, MemoryStore, Node, Pages, distributed_actor, entities::Entities};
+use distributed_actor::{
+    ActorRef, CallError, Context, Login, MemoryStore, Node, Pages, SystemError, distributed_actor, entities::Entities,
+};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
@@ -104,4 +106,9 @@ async fn accept_lines(node: Node, lines: TcpListener) {
             user => accept.user(user),
         });
     }
+}
+
+/// Returns `true` if a guest's key was refused because it has no user, as it is since 0.3.0.
+pub fn needs_user<T>(result: &Result<T, CallError>) -> bool {
+    matches!(result, Err(CallError::System(SystemError::BadArguments { why, .. })) if why.contains("needs a user"))
 }

@@ -2,7 +2,7 @@
 
 use distributed_actor::{CallError, Node, SystemError, entities::Entities};
 
-use super::{Wallet, client};
+use super::{Wallet, client, needs_user};
 use crate::{
     PATIENCE,
     rooms::stored::CENTURY,
@@ -36,6 +36,10 @@ pub async fn write_ahead(address: &str) {
             scene.server.entity::<Wallet>(wallet).lease().await.unwrap();
         }
         scene.each_user_has_its_own_results_and_limit().await;
+        // All fixtures have the same number of payments.
+        if needs_user(&scene.pay(None, 0).await) {
+            scene.server.entity::<Wallet>(wallet).pay().await.unwrap();
+        }
         scene.server.shutdown().await;
     }
 }
@@ -65,7 +69,10 @@ impl Scene {
     async fn each_user_has_its_own_results_and_limit(&self) {
         let calls = (0..self.keys_max).map(|key| (FULL, key)).chain(OTHERS.map(|user| (user, 0)));
         for ((user, key), number) in calls.zip(1..) {
-            assert_eq!(self.pay(user, key).await, Ok((user.map(Into::into), number)), "{}", self.wallet);
+            let payment = self.pay(user, key).await;
+            if user.is_some() || !needs_user(&payment) {
+                assert_eq!(payment, Ok((user.map(Into::into), number)), "{}", self.wallet);
+            }
         }
         let refusal = self.pay(FULL, self.keys_max).await;
         let is_full = matches!(refusal, Err(CallError::System(SystemError::Overloaded { .. })));
