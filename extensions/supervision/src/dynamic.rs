@@ -10,6 +10,7 @@ use crate::{
     child_driver::{AnyOptions, run_users_code},
     error::{ChildError, StartError},
     factory::{Arguments, Factory, MakeFrom},
+    owner::TreeOwner,
     policy::{Backoff, Queued, Restart, Shutdown, Spec, Strategy},
     supervisor::{SupervisionSystem, Supervisor},
     tree::Tree,
@@ -142,15 +143,15 @@ impl<S> DynamicBuilder<S> {
 }
 
 impl<S: SupervisionSystem> DynamicBuilder<S> {
-    /// Starts the supervisor.
+    /// Starts the supervisor with a node, or with the `ctx` of an actor: see [`TreeOwner`].
     ///
     /// # Errors
     /// Fails if there is no runtime to run the supervisor, and if the node is shutting down or has shut down.
     ///
     /// # Cancel safety
     /// If the future is dropped early, the supervisor does not keep running.
-    pub async fn start(self, system: &S) -> Result<Tree<S>, StartError> {
-        self.build().start(system).await
+    pub async fn start<Kind>(self, owner: &impl TreeOwner<S, Kind>) -> Result<Tree<S>, StartError> {
+        self.build().start(owner).await
     }
 }
 

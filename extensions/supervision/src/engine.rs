@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, OneLine, SpawnSystem, Waits, WokenQueue, later};
+use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, OneLine, SpawnSystem, Tie, Waits, WokenQueue, later};
 use actor_wire::{now, now_or_never};
 use tokio::sync::{mpsc, oneshot};
 
@@ -22,6 +22,7 @@ use crate::{
     error::{ChildError, StartError},
     factory::Factory,
     intensity::Intensity,
+    lifecycle::AT_ONCE,
     named::Named,
     policy::{AfterEnd, AutoShutdown, EndedBy, Queued, Shutdown, Spec, Strategy},
     report::{ChildInfo, ChildState},
@@ -119,11 +120,11 @@ impl<S: SpawnSystem> Engine<S> {
     }
 
     /// Runs the engine, and waits until its children have started, or until it has ended instead.
-    pub(crate) async fn launch<P: Plan<S>>(mut self, mut plan: P) -> Result<(), StartError> {
+    pub(crate) async fn launch<P: Plan<S>>(mut self, mut plan: P, tie: Option<Tie>) -> Result<(), StartError> {
         let system = self.system.clone();
+        let shared = self.shared.clone();
         let (report, started) = oneshot::channel();
-        // A separate task: if the caller no longer waits, it stops everything that it has started.
-        drop(system.execute(Box::pin(async move {
+        let running = async move {
             if let Err(error) = self.begin(&mut plan).await {
                 let reason = ExitReason::new(Exit::StartFailed, "it could not start").caused_by(error.reason());
                 self.finish(plan, reason).await;
@@ -140,6 +141,10 @@ impl<S: SpawnSystem> Engine<S> {
                 tracing::error!(target: "distributed_actor", %reason, "a supervisor has failed, and stops all its children");
             }
             self.finish(plan, reason).await;
+        };
+        // A separate task: if the caller no longer waits, it stops everything that it has started.
+        drop(system.execute(Box::pin(async move {
+            let _ = either(shared.follow(tie), running).await;
         })));
         let no_runtime = |_| StartError::new("", ExitReason::new(Exit::Shutdown, "there is no runtime to run it"));
         started.await.map_err(no_runtime)?
@@ -219,7 +224,15 @@ impl<S: SpawnSystem> Engine<S> {
         if let Some(factory) = &self.factory {
             self.stop_children(Key::MIN..=Key::MAX, factory.spec.shutdown).await;
         }
+        let mut are_killed = false;
         while let Some(key) = self.entries.last_key_value().map(|(key, _)| *key) {
+            // The earlier children must not work on while the end of this one is awaited.
+            if !are_killed && self.shared.lifecycle.asked_to_stop() == Some(AT_ONCE) {
+                are_killed = true;
+                for entry in self.entries.values_mut().rev().filter(|entry| entry.state == ChildState::Running) {
+                    entry.driver.kill();
+                }
+            }
             self.stop_child(key).await;
             self.remove(key, reason);
         }

@@ -20,6 +20,7 @@ mod lifecycle;
 mod local;
 mod named;
 mod nested;
+mod owner;
 mod picture;
 mod policy;
 mod recipe;
@@ -39,6 +40,7 @@ pub use self::{
     child::{Child, IntoChild},
     dynamic::DynamicBuilder,
     error::{ChildError, StartError},
+    owner::TreeOwner,
     policy::{AutoShutdown, Backoff, Queued, Restart, Shutdown, Strategy},
     recipe::IntoActor,
     report::{ChildCount, ChildInfo, ChildState},

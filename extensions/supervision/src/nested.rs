@@ -115,7 +115,7 @@ impl<S: SupervisionSystem> Nestable<S> for SupervisorBuilder<S> {
     type Handle = Tree<S>;
 
     async fn start_below(self, system: &S) -> Result<Tree<S>, ExitReason> {
-        Self { is_below: true, ..self }.start(system).await.map_err(|error| {
+        Self { is_below: true, ..self }.launch(system, None).await.map_err(|error| {
             ExitReason::new(Exit::StartFailed, format_args!("{} could not start", what(error.child())))
                 .caused_by(error.reason())
         })

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use actor_core::{ActorRef, BoxFuture, Callable, DescribeSupervisor, SupervisorReport, await_request};
+use actor_core::{ActorRef, BoxFuture, Callable, DescribeSupervisor, SupervisorReport, Tie, await_request};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     child_driver::NestedSupervisor,
     error::ChildError,
     factory::{Arguments, NewChild},
-    lifecycle::Lifecycle,
+    lifecycle::{AT_ONCE, Lifecycle},
     named::{Named, Names},
     report::{ChildCount, ChildInfo},
     shown::Shown,
@@ -89,6 +89,18 @@ impl<S> Shared<S> {
         self.lifecycle.ask_to_stop(at_once);
         // Wakes the supervisor. If the queue is full, it is awake already.
         let _ = self.commands.try_send(Command::End);
+    }
+
+    /// Asks the engine to stop when the actor of this tie ends, and to stop at once when it is killed. Never completes, because that
+    /// actor's end waits for the tie.
+    pub(crate) async fn follow(&self, mut tie: Option<Tie>) {
+        if let Some(tie) = &mut tie {
+            let is_killed = tie.ended().await;
+            self.ask_to_stop(is_killed);
+            tie.killed().await;
+            self.ask_to_stop(AT_ONCE);
+        }
+        std::future::pending().await
     }
 
     /// Reports that no child is left.

@@ -2,7 +2,7 @@
 
 use std::{mem, sync::Arc};
 
-use actor_core::{DescribeSupervisor, Exit, ExitReason, RestartableActor, SpawnOptions};
+use actor_core::{DescribeSupervisor, Exit, ExitReason, RestartableActor, SpawnOptions, Tie};
 
 use crate::{
     added::LostChildren,
@@ -11,6 +11,7 @@ use crate::{
     child_entry::Key,
     engine::{Engine, Plan},
     error::{ChildError, StartError},
+    owner::{TreeOwner, tie_of},
     policy::Restart,
     supervisor::{SupervisionSystem, Supervisor},
     tree::Tree,
@@ -19,14 +20,22 @@ use crate::{
 impl<S: SupervisionSystem> SupervisorBuilder<S> {
     /// Starts the supervisor and its children in order, and waits until all of them have started.
     ///
+    /// Pass a node, or the `ctx` of an actor with which the tree has to end: see [`TreeOwner`].
+    ///
     /// # Errors
     /// Returns the child that could not start and the reason, or the name that two children share. Children that had
     /// already started are stopped. If the node is shutting down or has shut down, no child is started, and the reason
-    /// says so ([`SystemError::ShuttingDown`](actor_core::SystemError::ShuttingDown) in words).
+    /// says so ([`SystemError::ShuttingDown`](actor_core::SystemError::ShuttingDown) in words). The method under
+    /// `#[on_start]` of a singleton has to pass its `ctx`.
     ///
     /// # Cancel safety
     /// If the future is dropped early, no child keeps running.
-    pub async fn start(mut self, system: &S) -> Result<Tree<S>, StartError> {
+    pub async fn start<Kind>(self, owner: &impl TreeOwner<S, Kind>) -> Result<Tree<S>, StartError> {
+        let tie = tie_of(owner, "")?;
+        self.launch(owner.tree_system(), tie).await
+    }
+
+    pub(crate) async fn launch(mut self, system: &S, tie: Option<Tie>) -> Result<Tree<S>, StartError> {
         let Self { is_below, strategy, .. } = self;
         let options = SpawnOptions::new();
         let options = if is_below { options.supervised() } else { options };
@@ -44,7 +53,7 @@ impl<S: SupervisionSystem> SupervisorBuilder<S> {
             let described: Arc<dyn DescribeSupervisor> = tree.shared.clone();
             statistics.supervisors().add(Arc::downgrade(&described));
         }
-        engine.launch(plan).await.map(|()| tree)
+        engine.launch(plan, tie).await.map(|()| tree)
     }
 }
 

@@ -18,7 +18,7 @@ use crate::{
 /// A handle to a running supervisor and its children.
 ///
 /// All clones refer to the same supervisor. Dropping them does not stop it. A tree ends when it is
-/// [stopped](Self::stop), when its children fail too often, or with its node.
+/// [stopped](Self::stop), when its children fail too often, or with the node or the actor [that it was started with](crate::TreeOwner).
 pub struct Tree<S: SupervisionSystem> {
     pub(crate) shared: Arc<Shared<S>>,
     pub(crate) actor: ActorRef<Supervisor<S>>,

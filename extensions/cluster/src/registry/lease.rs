@@ -1,15 +1,12 @@
 //! Names and singletons whose holder is in a store, so that they hold even when the network is divided.
 
 use std::{
-    pin::Pin,
     sync::Arc,
-    task::{Context, Poll, Waker},
     time::{Duration, Instant},
 };
 
 use actor_core::{
-    ActorId, ActorRef, Callable, DistributedActor, LogLimit, NodeId, OneLine, Outcome, StopTime, SystemError,
-    catch_panic,
+    ActorId, ActorRef, Callable, DistributedActor, LogLimit, NodeId, OneLine, Outcome, SystemError, catch_panic,
 };
 use actor_entity::{Claim as StoreClaim, Claimed, EntityId, Epoch, StateStore, StoreError};
 use actor_node::Node;
@@ -22,6 +19,7 @@ use tokio::{
 use super::{
     claim::Claim,
     handle::Registry,
+    instance::{Instance, STOP_TIME, running_elsewhere},
     packet::Kind,
     shared::Shared,
     singleton::Singleton,
@@ -33,9 +31,8 @@ use crate::digest;
 const PERIOD: Duration = Duration::from_secs(1);
 /// How long a holder relies on a renewal, counted from the moment that it was sent.
 const RELIANCE: Duration = Duration::from_millis(4500);
-/// How long the lease has to be seen without a renewal before another node takes it. What this exceeds `RELIANCE` by is
-/// the time that a singleton has to stop.
-const SILENCE_MAX: Duration = Duration::from_secs(6);
+/// How long the lease has to be seen without a renewal before another node takes it.
+const SILENCE_MAX: Duration = RELIANCE.saturating_add(STOP_TIME);
 /// Time limit for one request to the store.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 /// How often a singleton's task checks whether it has to act.
@@ -148,8 +145,9 @@ impl Registry {
     ///
     /// # Guarantees
     /// No two nodes run it at the same time, whatever the network does. A node that cannot reach the store stops its
-    /// actor after 4.5 s, which is 1.5 s before another node can start one. Two can overlap only if a method takes longer
-    /// than that to end, or if the host's process was suspended.
+    /// actor after 4.5 s, and [kills](ActorRef::kill) it 1.5 s later, before another node can start one. Two can overlap only if a
+    /// method blocks its thread, or if the host's process was suspended. If members have different stores by mistake, one of two actors
+    /// stops after 3 s, and [`Node::health`] names the cause.
     ///
     /// `make` must not block. The returned offer counts as a handle of the node.
     ///
@@ -163,7 +161,8 @@ impl Registry {
         let (offer, withdrawn) = Singleton::new();
         let name = name.into();
         let lease = NameLease::new(self, store, &name);
-        let singleton = LeasedSingleton { registry: self.clone(), name, make, lease, withdrawn: Some(withdrawn) };
+        let singleton =
+            LeasedSingleton { registry: self.clone(), name, make, lease, withdrawn: Some(withdrawn), yielded_to: None };
         self.shared().change(|state| {
             state.leases += 1;
             state.to_watch.push(Box::pin(singleton.run()));
@@ -253,6 +252,13 @@ impl NameLease {
         }
     }
 
+    /// Renews a lease that is held. So this never takes longer than the lease lasts.
+    async fn extend(&mut self) {
+        if self.is_held() {
+            self.renew().await;
+        }
+    }
+
     /// Asks the store for the name, or extends the lease.
     async fn ask(&mut self) -> Result<(), StoreError> {
         let asked = now();
@@ -319,6 +325,8 @@ struct LeasedSingleton<M> {
     lease: NameLease,
     /// `None` once the offer has been withdrawn.
     withdrawn: Option<oneshot::Receiver<()>>,
+    /// The actor of another member for which this one has stopped its own.
+    yielded_to: Option<ActorId>,
 }
 
 impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M> {
@@ -327,7 +335,13 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
         while self.is_offered() {
             self.lease.renew().await;
             vacancy.look(|failure| self.obstacle(failure));
-            if self.lease.is_held() {
+            // Members may not have heard yet that the former actor has ended. Or its node has the lease of another store.
+            let elsewhere = running_elsewhere(&self.registry, &self.name);
+            if elsewhere != self.yielded_to {
+                self.yielded_to = None;
+            }
+            vacancy.set_excess(self.yielded_to.map(ran_twice));
+            if self.lease.is_held() && elsewhere.is_none() {
                 let pause = self.serve(&mut vacancy).await;
                 self.lease.release().await;
                 self.rest(pause, &mut vacancy).await;
@@ -358,32 +372,26 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
         if !self.lease.is_held() {
             return Duration::ZERO;
         }
-        let actor = self.registry.node().spawn(actor);
-        let mut ended = actor.terminated();
-        let mut claim = None::<Claim>;
-        let mut poll_end = || Pin::new(&mut ended).poll(&mut Context::from_waker(Waker::noop()));
+        let mut instance = Instance::start(&self.registry, &self.name, actor);
         while self.is_offered() && self.lease.is_held() {
-            if let Poll::Ready(how) = poll_end() {
+            if let Some(how) = instance.end() {
                 vacancy.actor_ended(&how);
                 return RETRY_PAUSE;
             }
-            // The claim is retried in each pass: members may not have heard yet that the previous singleton has ended.
-            claim = claim.filter(Claim::holds).or_else(|| self.registry.claim(self.name.as_str(), &actor).ok());
+            self.yielded_to = instance.keep_name();
+            if self.yielded_to.is_some() {
+                break;
+            }
             vacancy.look(|failure| failure);
             self.pause(LOOK_PERIOD).await;
-            self.lease.renew().await;
+            self.lease.extend().await;
         }
-        if let Some(claim) = claim {
-            claim.release();
-        }
-        drop(ActorRef::__stop_at(&actor, StopTime::AfterMethod));
+        instance.stop();
         // Keeps the lease until the actor has ended, so that no other member starts one before.
-        while poll_end().is_pending() {
+        while instance.end().is_none() {
             vacancy.look(|_| Some(STILL_STOPPING.into()));
-            sleep(LOOK_PERIOD / 10).await;
-            if self.lease.is_held() {
-                self.lease.renew().await;
-            }
+            sleep(instance.kill_in_time(self.lease.until, LOOK_PERIOD / 10)).await;
+            self.lease.extend().await;
         }
         Duration::ZERO
     }
@@ -409,4 +417,12 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
             self.withdrawn = None;
         }
     }
+}
+
+/// Says why this node has stopped its singleton.
+fn ran_twice(rival: ActorId) -> String {
+    let node = rival.node();
+    format!(
+        "has run twice, and was stopped on this node: node {node} runs it too; give all members the same store for it"
+    )
 }

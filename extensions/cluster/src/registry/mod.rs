@@ -6,6 +6,7 @@ mod directory;
 #[cfg(test)]
 mod elections;
 mod handle;
+mod instance;
 mod key;
 #[cfg(feature = "entities")]
 mod lease;

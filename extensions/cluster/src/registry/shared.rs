@@ -57,7 +57,7 @@ pub(crate) struct State {
     pub(crate) elections: Elections,
     /// How many names and singletons this node has in stores, or wants to have.
     pub(crate) leases: usize,
-    /// Why singletons that this node offers to run do not start, by their names.
+    /// Why singletons that this node offers to run do not start, or may run twice, by their names.
     pub(crate) vacancies: BTreeMap<String, String>,
     /// `true` if the node is about to leave. It stops its singletons first.
     pub(crate) is_leaving: bool,

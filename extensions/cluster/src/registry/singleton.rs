@@ -2,12 +2,10 @@
 
 use std::{
     fmt,
-    pin::Pin,
-    task::{Context, Poll, Waker},
     time::{Duration, Instant},
 };
 
-use actor_core::{ActorRef, DistributedActor, StopTime, Termination, catch_panic};
+use actor_core::{ActorId, DistributedActor, catch_panic};
 use actor_node::Node;
 use actor_wire::now;
 use tokio::{
@@ -16,8 +14,8 @@ use tokio::{
 };
 
 use super::{
-    claim::Claim,
     handle::Registry,
+    instance::{Instance, running_elsewhere},
     vacancy::{STILL_STOPPING, Vacancy},
 };
 use crate::digest;
@@ -86,9 +84,12 @@ impl Registry {
     ///
     /// # Guarantees
     /// No two nodes run it at the same time, whatever the network does. A node that has lost touch with half of the
-    /// others stops its actor 1.5 s before another node can start one. Two can overlap only if a method takes longer
-    /// than that to end, if the host's process was suspended, or if the cluster has more than `size` nodes. See
-    /// "Singletons" in `docs/clusters.md`.
+    /// others stops its actor 1.5 s before another node can start one, and [kills](actor_core::ActorRef::kill) it at that time. Two can
+    /// overlap only if a method blocks its thread, if the host's process was suspended, or if the cluster has more than `size`
+    /// nodes. In the last case, one of them stops 3 s after the two hosts see each other, and [`Node::health`] names the cause.
+    ///
+    /// The kill reaches the actor's tasks, and the supervision trees that were started with its context. It does not reach the running
+    /// methods of its [children](actor_core::Context::spawn).
     ///
     /// `make` must not block: it runs where the node serves its connections. The returned offer counts as a handle of
     /// the node, so drop it if the node is to end with its last handle.
@@ -107,6 +108,7 @@ impl Registry {
             stage: SingletonStage::Idle(now()),
             withdrawn: Some(withdrawn),
             pauses: 0,
+            yielded_to: None,
         };
         // Runs on the node's own threads, so that application code cannot keep it from stopping the actor in time.
         self.shared().change(|state| state.to_watch.push(Box::pin(singleton.run())));
@@ -125,6 +127,8 @@ struct ElectedSingleton<A: DistributedActor<System = Node>, M> {
     withdrawn: Option<oneshot::Receiver<()>>,
     /// Counts the pauses, so that each one has a different length.
     pauses: u64,
+    /// The actor of another member for which this one has stopped its own, while the cause may last.
+    yielded_to: Option<ActorId>,
 }
 
 enum SingletonStage<A: DistributedActor<System = Node>> {
@@ -132,28 +136,33 @@ enum SingletonStage<A: DistributedActor<System = Node>> {
     Idle(Instant),
     /// Has asked the members for their votes.
     Candidate,
-    Running {
-        actor: ActorRef<A>,
-        ended: Termination,
-        claim: Option<Claim>,
-    },
+    Running(Instance<A>),
     /// Keeps the votes until the actor has ended, so that no other member starts one before.
-    Stopping(Termination),
+    Stopping(Instance<A>),
 }
 
 impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A, M> {
-    /// Advances the stage periodically, until the node ends, or until the offer is withdrawn and the actor has stopped.
+    /// Advances the stage periodically, until the offer is withdrawn or the node has left, and the actor has stopped.
     async fn run(mut self) {
-        let mut vacancy = Vacancy::new(self.registry.shared().clone(), self.name.clone());
-        while !self.registry.shared().with(|state| state.has_ended) {
+        let shared = self.registry.shared().clone();
+        let mut vacancy = Vacancy::new(shared.clone(), self.name.clone());
+        loop {
+            let has_left = shared.with(|state| state.has_ended);
             let stage = std::mem::replace(&mut self.stage, SingletonStage::Idle(now()));
             self.stage = self.next(stage, &mut vacancy);
-            vacancy.look(|failure| self.obstacle(failure));
-            let pause = match self.stage {
-                SingletonStage::Idle(_) if self.withdrawn.is_none() => return,
+            if !has_left {
+                vacancy.look(|failure| self.obstacle(failure));
+                vacancy.set_excess(self.excess());
+            }
+            let pause = match &mut self.stage {
+                SingletonStage::Idle(_) if self.withdrawn.is_none() || has_left => return,
                 SingletonStage::Idle(_) => LOOK_PERIOD / 2 + self.any_pause(LOOK_PERIOD),
-                SingletonStage::Running { .. } => LOOK_PERIOD,
-                SingletonStage::Candidate | SingletonStage::Stopping(_) => HURRIED_LOOK_PERIOD,
+                SingletonStage::Running(_) => LOOK_PERIOD,
+                SingletonStage::Candidate => HURRIED_LOOK_PERIOD,
+                SingletonStage::Stopping(instance) => {
+                    let held_until = shared.with(|state| state.elections.held_until(&self.name));
+                    instance.kill_in_time(held_until, HURRIED_LOOK_PERIOD)
+                }
             };
             match &mut self.withdrawn {
                 Some(withdrawn) => {
@@ -164,30 +173,17 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
                 None => sleep(pause).await,
             }
         }
-        // This node can no longer report that the actor has stopped. The others wait until its votes have expired.
-        if let SingletonStage::Running { actor, .. } = self.stage {
-            drop(ActorRef::__stop_at(&actor, StopTime::AfterMethod));
-        }
     }
 
     /// Does what the present stage requires, and returns the next stage.
-    fn next(&mut self, mut stage: SingletonStage<A>, vacancy: &mut Vacancy) -> SingletonStage<A> {
+    fn next(&mut self, stage: SingletonStage<A>, vacancy: &mut Vacancy) -> SingletonStage<A> {
         let shared = self.registry.shared().clone();
-        let is_offered = self.withdrawn.is_some() && !shared.with(|state| state.is_leaving);
+        let has_left = shared.with(|state| state.has_ended);
+        let is_offered = self.withdrawn.is_some() && !has_left && !shared.with(|state| state.is_leaving);
         let (is_holder, has_lost) = shared.with(|state| {
             let now = now();
             (state.elections.is_holder(now, &self.name), state.elections.has_lost(now, &self.name))
         });
-        let end = match &mut stage {
-            SingletonStage::Running { ended, .. } | SingletonStage::Stopping(ended) => {
-                Pin::new(ended).poll(&mut Context::from_waker(Waker::noop()))
-            }
-            _ => Poll::Pending,
-        };
-        if let (SingletonStage::Running { .. }, Poll::Ready(how)) = (&stage, &end) {
-            vacancy.actor_ended(how);
-        }
-        let has_ended = end.is_ready();
         match stage {
             SingletonStage::Idle(until) => {
                 let stands = is_offered
@@ -202,26 +198,50 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
                 self.withdraw(pause)
             }
             SingletonStage::Candidate => SingletonStage::Candidate,
-            SingletonStage::Running { .. } if has_ended => self.withdraw(RETRY_PAUSE),
-            SingletonStage::Running { actor, claim, .. } if !is_holder || !is_offered => {
-                if let Some(claim) = claim {
-                    claim.release();
+            SingletonStage::Running(mut instance) => {
+                if let Some(how) = instance.end() {
+                    vacancy.actor_ended(&how);
+                    return self.withdraw(RETRY_PAUSE);
                 }
-                SingletonStage::Stopping(ActorRef::__stop_at(&actor, StopTime::AfterMethod))
+                if is_holder && is_offered {
+                    shared.elect(|elections, now| elections.ask(now, &self.name));
+                    let Some(rival) = instance.keep_name() else { return SingletonStage::Running(instance) };
+                    self.yielded_to = Some(rival);
+                }
+                instance.stop();
+                SingletonStage::Stopping(instance)
             }
-            SingletonStage::Running { actor, ended, claim } => {
-                shared.elect(|elections, now| elections.ask(now, &self.name));
-                // Another actor may have had the name, or may have taken it.
-                let claim = claim.filter(Claim::holds).or_else(|| self.registry.claim(self.name.clone(), &actor).ok());
-                SingletonStage::Running { actor, ended, claim }
-            }
-            SingletonStage::Stopping(_) if has_ended => self.withdraw(Duration::ZERO),
-            SingletonStage::Stopping(ended) => {
-                if is_holder {
+            SingletonStage::Stopping(mut instance) => {
+                if instance.end().is_some() {
+                    return self.withdraw(Duration::ZERO);
+                }
+                // A node that has left can send nothing. The others wait until its votes have expired.
+                if is_holder && !has_left {
                     shared.elect(|elections, now| elections.ask(now, &self.name));
                 }
-                SingletonStage::Stopping(ended)
+                SingletonStage::Stopping(instance)
             }
+        }
+    }
+
+    /// Returns why the singleton has run twice, or could in a partition.
+    fn excess(&mut self) -> Option<String> {
+        let size = self.size;
+        let alive = self.registry.node().cluster().view().alive();
+        if alive <= size && running_elsewhere(&self.registry, &self.name) != self.yielded_to {
+            self.yielded_to = None;
+        }
+        let too_small =
+            || format!("its `size` is {size}, but the cluster has {alive} members; raise it, or use `singleton_in`");
+        match self.yielded_to {
+            Some(_) if alive > size => Some(format!("has run twice, and was stopped on this node: {}", too_small())),
+            Some(rival) => Some(format!(
+                "has run twice, and was stopped on this node: node {} has its name, perhaps with another `size` than {size}",
+                rival.node()
+            )),
+            // A rolling restart may start a node before it stops one.
+            None if alive > size.saturating_add(1) => Some(format!("can run twice in a partition: {}", too_small())),
+            None => None,
         }
     }
 
@@ -236,7 +256,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         let alive = self.registry.node().cluster().view().alive();
         let needs = format!("its `size` is {}, so it needs the votes of {} nodes", self.size, self.size / 2 + 1);
         match self.stage {
-            SingletonStage::Running { .. } => failure,
+            SingletonStage::Running(_) => failure,
             SingletonStage::Stopping(_) => Some(STILL_STOPPING.into()),
             _ if alive * 2 <= self.size => {
                 Some(format!("{needs}, but this node reaches only {alive}, counting itself"))
@@ -276,9 +296,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
                 "a singleton's `size` is below the number of nodes"
             );
         }
-        let actor = self.registry.node().spawn(actor);
-        let claim = self.registry.claim(self.name.clone(), &actor).ok();
-        SingletonStage::Running { ended: actor.terminated(), actor, claim }
+        SingletonStage::Running(Instance::start(&self.registry, &self.name, actor))
     }
 
     /// Gives the votes back, and does not try again during `pause`.

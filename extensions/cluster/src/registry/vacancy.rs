@@ -1,4 +1,4 @@
-//! Reports a singleton that does not start, in the node's health and in the log.
+//! Reports a singleton that does not start, or that may run twice, in the node's health and in the log.
 
 use std::{
     sync::Arc,
@@ -28,6 +28,10 @@ pub(super) struct Vacancy {
     holder: Option<(ActorId, Instant)>,
     /// Why this node's latest attempt has failed, unless there was a host since then.
     failure: Option<String>,
+    /// Why the singleton does not start.
+    obstacle: Option<String>,
+    /// Why the singleton runs twice, or could.
+    excess: Option<String>,
     /// `true` if this offer has put a message into the health. Another offer on this node may have the same name.
     is_reported: bool,
     lines: LogLimit,
@@ -35,7 +39,17 @@ pub(super) struct Vacancy {
 
 impl Vacancy {
     pub(super) fn new(shared: Arc<Shared>, name: String) -> Self {
-        Self { shared, name, since: None, holder: None, failure: None, is_reported: false, lines: LogLimit::default() }
+        Self {
+            shared,
+            name,
+            since: None,
+            holder: None,
+            failure: None,
+            obstacle: None,
+            excess: None,
+            is_reported: false,
+            lines: LogLimit::default(),
+        }
     }
 
     /// Records that the function that makes the actor has panicked.
@@ -68,8 +82,21 @@ impl Vacancy {
         if self.lines.admit(()).is_some() {
             tracing::warn!("{}", OneLine(&message));
         }
-        self.shared.with(|state| state.vacancies.insert(self.name.clone(), message));
-        self.is_reported = true;
+        self.obstacle = Some(message);
+        self.report();
+    }
+
+    /// Sets why the singleton has run twice, or could. Logs a new reason.
+    pub(super) fn set_excess(&mut self, why: Option<String>) {
+        let message = why.map(|why| format!("singleton `{}` {why}", self.name));
+        if message == self.excess {
+            return;
+        }
+        if let Some(message) = &message {
+            tracing::warn!("{}", OneLine(message));
+        }
+        self.excess = message;
+        self.report();
     }
 
     /// Ends the vacancy once this actor has had the name for long enough.
@@ -91,17 +118,26 @@ impl Vacancy {
         self.clear();
     }
 
-    /// Removes this offer's message from the node's health, if it has put one there.
     fn clear(&mut self) {
-        if self.is_reported {
-            self.is_reported = false;
+        self.obstacle = None;
+        self.report();
+    }
+
+    /// Puts this offer's message into the node's health, or removes the one that it has put there.
+    fn report(&mut self) {
+        let message = self.obstacle.as_ref().or(self.excess.as_ref());
+        if let Some(message) = message {
+            self.shared.with(|state| state.vacancies.insert(self.name.clone(), message.clone()));
+        } else if self.is_reported {
             self.shared.with(|state| state.vacancies.remove(&self.name));
         }
+        self.is_reported = message.is_some();
     }
 }
 
 impl Drop for Vacancy {
     fn drop(&mut self) {
+        self.excess = None;
         self.clear();
     }
 }

@@ -17,11 +17,14 @@ use std::{
 
 use actor_core::NodeId;
 
-use super::packet::{Ballot, Outgoing, Packet};
+use super::{
+    instance::STOP_TIME,
+    packet::{Ballot, Outgoing, Packet},
+};
 
 /// How long a member keeps to a vote.
-const PROMISE: Duration = Duration::from_secs(6);
-/// How long a candidate relies on a vote. The rest of the promise is time for the actor to stop.
+const PROMISE: Duration = RELIANCE.saturating_add(STOP_TIME);
+/// How long a candidate relies on a vote.
 const RELIANCE: Duration = Duration::from_millis(4500);
 /// How long a candidate has to win, and how often a holder asks again.
 const CANDIDACY: Duration = Duration::from_secs(1);
@@ -71,6 +74,11 @@ impl Elections {
     /// Returns `true` if this member may run the singleton now.
     pub(crate) fn is_holder(&self, now: Instant, name: &str) -> bool {
         self.candidates.get(name).is_some_and(|candidate| candidate.is_holder(now))
+    }
+
+    /// Returns when the votes that this member has got cease, or have ceased, to be a majority.
+    pub(crate) fn held_until(&self, name: &str) -> Option<Instant> {
+        self.candidates.get(name)?.majority_until()
     }
 
     /// Returns `true` if this member was not elected in time, or is no longer the holder.
@@ -280,8 +288,18 @@ impl Candidate {
     }
 
     fn has_majority(&self, now: Instant) -> bool {
-        let valid = self.ending.iter().rev().take_while(|(until, _)| **until > now);
-        valid.map(|(_, count)| count).sum::<usize>() * 2 > self.size
+        self.majority_until().is_some_and(|until| until > now)
+    }
+
+    fn majority_until(&self) -> Option<Instant> {
+        let mut votes = 0;
+        for (until, count) in self.ending.iter().rev() {
+            votes += count;
+            if votes * 2 > self.size {
+                return Some(*until);
+            }
+        }
+        None
     }
 }
 

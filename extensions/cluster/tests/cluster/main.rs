@@ -11,6 +11,7 @@ mod placing;
 mod registry;
 mod singleton;
 mod singleton_faults;
+mod singleton_overlaps;
 mod surface;
 mod timing;
 mod trouble;

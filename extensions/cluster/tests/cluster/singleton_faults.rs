@@ -275,17 +275,10 @@ impl Office {
     async fn open(&mut self, #[ctx] ctx: &Context<Self>) -> Result<(), StartError> {
         let mailers = self.mailers.clone();
         let supervisor = Supervisor::builder(Strategy::OneForOne).intensity(0, SECOND);
-        let tree = supervisor.child(Child::new("mailer", move || Mailer::new(&mailers))).start(ctx.system()).await?;
+        let tree = supervisor.child(Child::new("mailer", move || Mailer::new(&mailers))).start(ctx).await?;
         ctx.link(tree.actor());
         self.tree = Some(tree);
         Ok(())
-    }
-
-    #[on_stop(always)]
-    async fn close(&mut self) {
-        if let Some(tree) = &self.tree {
-            tree.stop().await;
-        }
     }
 
     #[distributed]
@@ -321,10 +314,9 @@ async fn a_singleton_and_its_linked_tree_end_together_before_the_next_ones_start
     office().await.stop().await;
     office().await;
     assert_eq!(mailers.made.load(Ordering::Relaxed), 4);
-    assert_eq!(mailers.living_max.load(Ordering::Relaxed), 1);
 
-    // Only the link stops the tree of a singleton that is killed.
     ActorRef::kill(&office().await).await.unwrap();
     office().await;
     assert_eq!(mailers.made.load(Ordering::Relaxed), 5);
+    assert_eq!(mailers.living_max.load(Ordering::Relaxed), 1);
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actor_core::{Exit, ExitReason, RestartableActor, SpawnOptions, SpawnSystem, catch_panic};
+use actor_core::{Exit, ExitReason, RestartableActor, SpawnOptions, SpawnSystem, Tie, catch_panic};
 
 use super::{
     builder::ActorGroupBuilder,
@@ -17,6 +17,7 @@ use crate::{
     engine::{Engine, Plan},
     error::StartError,
     named::Named,
+    owner::{TreeOwner, tie_of},
     policy::{Spec, Strategy},
     report::ChildState,
     time_limit::either,
@@ -24,8 +25,8 @@ use crate::{
 
 /// Decides what stops the actor group when the node shuts down.
 pub(super) enum Above<'a, S> {
-    /// The node, through a `NodeHook`.
-    Node,
+    /// The node, through a `NodeHook`. The group may also be tied to an actor.
+    Node(Option<Tie>),
     Supervisor,
     /// Another actor group, which ends after this one.
     Parent(&'a Subgroups<S>),
@@ -38,6 +39,8 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
     /// member cannot be made, none is started. If a member cannot start, those that have started are stopped in reverse
     /// order, and none has handled a call.
     ///
+    /// Pass a node, or the `ctx` of an actor with which the group has to end: see [`TreeOwner`].
+    ///
     /// # Errors
     /// Returns the member that could not start and the reason, or the name that two members share. If the node is
     /// shutting down or has shut down, the error names the actor group itself, and the reason says so
@@ -45,32 +48,33 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
     ///
     /// # Cancel safety
     /// If the future is dropped early, no member keeps running.
-    pub async fn start(self, system: &S) -> Result<ActorGroup<S>, StartError> {
-        self.launch(Above::Node, system).await
+    pub async fn start<Kind>(self, owner: &impl TreeOwner<S, Kind>) -> Result<ActorGroup<S>, StartError> {
+        let tie = tie_of(owner, &self.name)?;
+        self.launch(Above::Node(tie), owner.tree_system()).await
     }
 
     /// Starts the group on a supervisor's engine, after tying it to what is `above` it, which stops it later.
     pub(super) async fn launch(self, above: Above<'_, S>, system: &S) -> Result<ActorGroup<S>, StartError> {
-        let is_below = !matches!(above, Above::Node);
+        let is_below = !matches!(above, Above::Node(_));
         let mut engine =
             Engine::new(system, SupervisorBuilder { is_below, ..SupervisorBuilder::new(Strategy::OneForAll) });
         let name = self.name.clone();
         let shared = engine.shared.clone();
         let subgroups = Arc::new(Subgroups::new());
-        match above {
-            Above::Node => {
+        let tie = match above {
+            Above::Node(tie) => {
                 let hook = RestartableActor::of(system, NodeHook(shared.clone()), SpawnOptions::new().local_only());
                 engine.own_actor = Some(Box::new(hook));
+                tie
             }
             Above::Parent(siblings) if !siblings.add(&shared) => {
                 return Err(StartError::new(&name, ExitReason::new(Exit::Shutdown, "its parent ends")));
             }
-            Above::Parent(_) | Above::Supervisor => {}
-        }
+            Above::Parent(_) | Above::Supervisor => None,
+        };
         let members = Members { shared: shared.clone(), resources: Vec::new() };
-        engine
-            .launch(AllOrNothing { builder: self, members, subgroups: subgroups.clone(), has_started: false })
-            .await?;
+        let plan = AllOrNothing { builder: self, members, subgroups: subgroups.clone(), has_started: false };
+        engine.launch(plan, tie).await?;
         Ok(ActorGroup { name, shared, subgroups, system: system.unguarded() })
     }
 }

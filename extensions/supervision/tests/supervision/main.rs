@@ -12,6 +12,7 @@ mod functions;
 mod hook_time;
 mod hostile;
 mod links;
+mod owners;
 mod processes;
 mod restarts;
 mod shutdown;
