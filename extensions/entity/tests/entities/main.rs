@@ -4,6 +4,7 @@
 
 mod bank;
 mod batches;
+mod books;
 mod chats;
 mod clients;
 mod cluster;
