@@ -33,6 +33,8 @@ const RELEASE_TIME_MAX: Duration = Duration::from_millis(10);
 pub(super) struct Children<S: ActorSystem> {
     pub(super) list: Vec<Child<S>>,
     pub(super) released: ReleasedEnds,
+    /// The descendants of a singleton, which must not go on beside the next one. They are killed if the singleton is.
+    pub(super) killed_along: Vec<Weak<ActorCell<S>>>,
 }
 
 /// A child that its parent no longer keeps alive.
@@ -71,6 +73,7 @@ pub(super) async fn await_children<S: ActorSystem>(
         return;
     }
     let mut end = ParentsEnd::begin(parent, cell);
+    end.killed_along = children.killed_along;
     if workers() > 1 {
         end.release_deadline = Some(later(end.began, RELEASE_TIME_MAX));
     }
@@ -80,6 +83,17 @@ pub(super) async fn await_children<S: ActorSystem>(
         left = end.await_all(left).await;
     }
     end.warn_of_late(&left);
+}
+
+/// Returns these children, their children, and so on.
+pub(super) fn descendants<S: ActorSystem>(children: &[AnyLocal<S>]) -> Vec<Weak<ActorCell<S>>> {
+    let mut found = Vec::new();
+    let mut left = children.to_vec();
+    while let Some(child) = left.pop() {
+        found.push(child.0.me.clone());
+        left.append(&mut child.0.children());
+    }
+    found
 }
 
 /// Waits for what the parent's state has owned, and what may refer to its children.
@@ -100,6 +114,7 @@ struct ParentsEnd<'a, S: ActorSystem> {
     cell: Option<Arc<ActorCell<S>>>,
     waits: Arc<Waits>,
     began: Instant,
+    killed_along: Vec<Weak<ActorCell<S>>>,
     has_met_kept_child: bool,
     /// Set if the parent waits a moment even for children with references.
     release_deadline: Option<Instant>,
@@ -116,6 +131,7 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
             cell,
             waits,
             began: now(),
+            killed_along: Vec::new(),
             has_met_kept_child: false,
             release_deadline: None,
             undecided_since: None,
@@ -148,6 +164,11 @@ impl<'a, S: ActorSystem> ParentsEnd<'a, S> {
         while !child.has_ended() {
             let mut changes = Changes::default();
             let was_killed = self.was_killed();
+            if was_killed {
+                for cell in self.killed_along.drain(..).filter_map(|cell| cell.upgrade()) {
+                    drop(cell.begin_kill());
+                }
+            }
             let Some(deadline) = self.deadline(child, &mut changes) else { return };
             let time = deadline.saturating_duration_since(now());
             if time.is_zero() {

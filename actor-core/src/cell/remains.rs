@@ -12,7 +12,7 @@
 use std::{
     any::Any,
     mem::{self, DropGuard},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
 };
 
 use actor_wire::lock;
@@ -20,7 +20,7 @@ use actor_wire::lock;
 use super::{
     ActorCell, CellCore,
     access::no_state,
-    children::{Child, Children, await_children},
+    children::{Child, Children, await_children, descendants},
     released::released_by,
 };
 use crate::{
@@ -63,7 +63,9 @@ impl Remains {
         if tasks.is_none() && ties.is_none() && children.is_empty() {
             return Self::Nothing;
         }
-        let children = Children { list: children.into_iter().map(Child::release).collect(), released };
+        // Before the release, with which a child may end and hide its own children.
+        let killed_along = if shared.is_singleton.load(Relaxed) { descendants(&children) } else { Vec::new() };
+        let children = Children { list: children.into_iter().map(Child::release).collect(), released, killed_along };
         Self::OfContext(Box::new(OfContext { tasks, ties, children }))
     }
 

@@ -4,7 +4,7 @@ use std::future::pending;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, FailureOf, SystemError, Terminated,
-    cell::enqueue::Stop,
+    cell::{ActorCell, enqueue::Stop},
     context::{cancel::CancelOnDrop, wait_recording::await_request},
     push_and_tidy,
 };
@@ -46,33 +46,34 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// [`SystemError::UnknownActor`] if the actor has ended already.
     pub fn kill(&self) -> impl Future<Output = Result<(), SystemError>> + Send + use<S> {
         // Dropping the future cancels the token, so that `begin_kill` can remove it from the list of requests.
-        let gone = self.begin_kill().map(CancelOnDrop);
+        let gone = self.0.begin_kill().map(CancelOnDrop);
         let waits = self.0.waits();
         async move {
             await_request(waits, gone?.0.or_cancelled(pending::<()>())).await;
             Ok(())
         }
     }
+}
 
+impl<S: ActorSystem> ActorCell<S> {
     /// Asks the present state to stop at its next await. Returns a token that is cancelled when that state is gone.
-    fn begin_kill(&self) -> Result<CancelToken, SystemError> {
-        let cell = &*self.0;
+    pub(crate) fn begin_kill(&self) -> Result<CancelToken, SystemError> {
         let gone = CancelToken::new();
         // The lock makes sure that the request does not reach a later state.
-        let mut link_state = cell.listeners().link_state();
+        let mut link_state = self.listeners().link_state();
         if link_state.over.is_some() {
-            return Err(SystemError::UnknownActor { actor: cell.id.to_string().into() });
+            return Err(SystemError::UnknownActor { actor: self.id.to_string().into() });
         }
-        if cell.owner().is_some_and(|owner| owner.is_vacant()) {
+        if self.owner().is_some_and(|owner| owner.is_vacant()) {
             gone.cancel();
             return Ok(gone);
         }
         push_and_tidy(&mut link_state.links.kills, CancelOnDrop(gone.clone()), |kill| !kill.0.is_cancelled());
-        let idle = cell.mailbox.stop(Stop::Now);
+        let idle = self.mailbox.stop(Stop::Now);
         drop(link_state);
         match idle {
-            Some(state) => cell.finish_elsewhere(state, Terminated::Stopped),
-            None => cell.take_over_from_caller(),
+            Some(state) => self.finish_elsewhere(state, Terminated::Stopped),
+            None => self.take_over_from_caller(),
         }
         Ok(gone)
     }

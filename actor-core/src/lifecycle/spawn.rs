@@ -60,7 +60,7 @@ pub fn try_spawn_with<A: DistributedActor, E>(
 
 /// Spawns an actor of which a cluster has only one. For crates that run singletons.
 ///
-/// Its method under `#[on_start]` cannot start a supervision tree that would outlive it.
+/// Its method under `#[on_start]` cannot start a supervision tree that would outlive it. If it is killed, so are its children.
 #[must_use = "an actor ends when the last reference to it is dropped"]
 pub fn spawn_singleton<A: DistributedActor>(system: &A::System, actor: A) -> ActorRef<A> {
     let start = hooks::unattended(|actor: &mut A, context| {
@@ -76,7 +76,9 @@ pub fn spawn_singleton<A: DistributedActor>(system: &A::System, actor: A) -> Act
         })
     });
     let start = if A::HAS_ON_START { Some(start) } else { None };
-    let cell = UnstartedActor::new(system).spawn_cell(actor, CellOptions::plain(), None, start);
+    let unstarted = UnstartedActor::<A>::new(system);
+    unstarted.context.shared().is_singleton.store(true, Relaxed);
+    let cell = unstarted.spawn_cell(actor, CellOptions::plain(), None, start);
     ActorRef::from_target(Target::resident(Local::of_cell(cell)))
 }
 
@@ -113,6 +115,9 @@ impl<S: ActorSystem> Drop for AssignedId<S> {
 
 impl<A: DistributedActor> UnstartedActor<A> {
     pub(crate) fn new(system: &A::System) -> Self {
+        if A::HAS_ON_START {
+            note_sent();
+        }
         let id = system.assign_id::<A>();
         // An actor must not keep its own system running, so it gets a handle that does not.
         let system = system.unguarded();
@@ -211,7 +216,6 @@ impl<A: ?Sized + Callable> Context<A> {
         child: B,
         mut options: CellOptions<A::System>,
     ) -> ActorRef<B> {
-        note_sent();
         options.is_child = true;
         let child = UnstartedActor::new(&self.system).spawn(child, options);
         // `keep_child` returns `true` for an only child. The cell then gets the list, so that a shutdown finds it.

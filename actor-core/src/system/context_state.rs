@@ -2,7 +2,7 @@
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, OnceLock, Weak},
+    sync::{Arc, Mutex, OnceLock, Weak, atomic::AtomicBool},
 };
 
 use actor_wire::lock;
@@ -115,6 +115,7 @@ impl<S: ActorSystem> Default for SharedContext<S> {
             tokens: Mutex::new(Some(Vec::new())),
             tasks: Cohort::default(),
             ties: OnceLock::new(),
+            is_singleton: AtomicBool::new(false),
             entity: OnceLock::new(),
         }
     }

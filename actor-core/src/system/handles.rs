@@ -72,6 +72,7 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     pub(crate) tasks: Cohort,
     /// Set once work has been tied to the state.
     pub(crate) ties: OnceLock<Ties>,
+    pub(crate) is_singleton: AtomicBool,
     /// What only the contexts of entities have.
     pub(crate) entity: OnceLock<Box<dyn Any + Send + Sync>>,
 }

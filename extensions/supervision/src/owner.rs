@@ -12,6 +12,8 @@ use crate::error::StartError;
 /// - **With a context,** the tree also ends with that actor's state, after its method under `#[on_stop]`. The actor's end waits for
 ///   the tree. If the actor is killed, so are the tree's actors on this node. To end the actor when the tree gives up, [link](Context::link) them.
 ///
+/// So a child that waits for an ending owner, as by a call, holds it up until its own [time to stop](crate::Child::shutdown) is over.
+///
 /// The compiler infers `Kind`.
 #[diagnostic::on_unimplemented(
     message = "a tree cannot be started with `{Self}`",

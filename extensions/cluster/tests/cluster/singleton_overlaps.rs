@@ -80,6 +80,23 @@ impl Office {
     }
 }
 
+/// Has a worker as its child, or with a `depth` as the child of its child.
+struct Parent {
+    count: Arc<Count>,
+    depth: u32,
+}
+
+#[distributed_actor]
+impl Parent {
+    #[on_start]
+    fn begin(&mut self, #[ctx] ctx: &Context<Self>) {
+        match self.depth {
+            0 => drop(ctx.spawn(Worker::new(&self.count, 600 * SECOND))),
+            depth => drop(ctx.spawn(Self { count: self.count.clone(), depth: depth - 1 })),
+        }
+    }
+}
+
 fn host<'a>(nodes: &'a [Node], name: &str) -> &'a Node {
     let actor = nodes.iter().find_map(|node| Registry::of(node).ok()?.find::<Worker>(name)).unwrap();
     nodes.iter().find(|node| node.id() == actor.id().node()).unwrap()
@@ -143,6 +160,25 @@ async fn a_long_method_or_a_tree_never_goes_on_beside_the_next_singleton() {
             assert_eq!((count.living.load(SeqCst), count.living_max.load(SeqCst)), (1, 1), "{case}");
             assert!(nodes.iter().enumerate().any(|(other, node)| other != place && node.actor_count() > 0), "{case}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_children_of_a_singleton_are_killed_with_it() {
+    for depth in 0..3 {
+        let network = Network::seeded(depth.into());
+        let nodes: [Node; 3] = network.cluster(|builder| builder).await;
+        let count = Arc::<Count>::default();
+        let _offers = nodes.each_ref().map(|node| {
+            let count = count.clone();
+            Registry::of(node).unwrap().singleton("only", 3, move || Parent { count: count.clone(), depth })
+        });
+        sleep(10 * SECOND).await;
+        let place = nodes.iter().position(|node| node.actor_count() > 0).unwrap();
+        split(&network, &nodes[place..=place], &[&nodes[..place], &nodes[place + 1..]].concat());
+        sleep(20 * SECOND).await;
+        assert_eq!((count.living.load(SeqCst), count.living_max.load(SeqCst)), (1, 1), "depth {depth}");
+        assert_eq!(nodes[place].actor_count(), 0, "depth {depth}");
     }
 }
 

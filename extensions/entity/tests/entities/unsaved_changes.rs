@@ -32,6 +32,16 @@ impl Bank {
     }
 }
 
+struct Job(Charges);
+
+#[distributed_actor]
+impl Job {
+    #[on_start]
+    fn charge(&mut self) {
+        self.0.0.fetch_add(1, SeqCst);
+    }
+}
+
 /// Why a change is refused.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 enum Flaw {
@@ -46,6 +56,7 @@ enum Flaw {
 enum Way {
     Message,
     Task,
+    Actor,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -71,6 +82,7 @@ impl Order {
         let charges = ctx.get::<Charges>().clone();
         match way {
             Way::Message => ctx.system().spawn(Bank(charges)).charge().send().unwrap(),
+            Way::Actor => drop(ctx.system().spawn(Job(charges))),
             Way::Task => drop(ctx.spawn_task(async move { _ = charges.0.fetch_add(1, SeqCst) })),
         }
         self.book(ctx, flaw);
@@ -81,8 +93,8 @@ impl Order {
         self.payments += 1;
         match flaw {
             Flaw::None => {}
-            Flaw::FullOutbox => (0..1001).for_each(|_| drop(ctx.post(ctx.entity::<Self>("other").payments()))),
-            Flaw::LongKey => drop(ctx.post(ctx.entity::<Self>("k".repeat(2000)).payments())),
+            Flaw::FullOutbox => (0..1001).for_each(|_| _ = ctx.post(ctx.entity::<Self>("other").payments())),
+            Flaw::LongKey => _ = ctx.post(ctx.entity::<Self>("k".repeat(2000)).payments()),
             Flaw::UnwritableState => self.payments = u32::MAX,
         }
     }
@@ -166,7 +178,7 @@ async fn a_guest_learns_that_the_change_was_refused_but_not_why() {
 async fn check_plain_methods() {
     let shop = Shop::open(|node| node).await;
     for order in &shop.orders {
-        for way in [Way::Message, Way::Task] {
+        for way in [Way::Message, Way::Task, Way::Actor] {
             let error = failure(order.pay_later(way, Flaw::FullOutbox).exactly_once().await);
             assert_eq!(error.outcome(), Outcome::Unknown, "{way:?}: {error}");
             assert!(shop.take_charges().await <= 1, "{way:?}");
