@@ -55,9 +55,9 @@ impl NodeBuilder {
     /// of version 0.2.0, or one whose store is down, counts as having the same store.
     ///
     /// - A start waits up to a second to find the cluster, and then for the answer. It fails if a host that has loaded entities has
-    ///   another store.
-    /// - Between any other two hosts, the one that has saved entities stays. After that, a store with states counts, then a store that
-    ///   several hosts have, and then the earlier start.
+    ///   another store, unless that is a single host with an empty store and the new one has states.
+    /// - Between any other two hosts, the one stays whose store has states and is that of several hosts. After that, it counts whether a
+    ///   host has saved entities, then a store with states, then a store that several hosts have, and then the earlier start.
     /// - If the other one has started already, it is not ready, and the others run its entities. That lasts until it is restarted, or
     ///   until a serving host has its store.
     /// - If both have saved entities, both refuse until one is gone. But a single host yields to several that agree.

@@ -44,7 +44,12 @@ impl Guesses {
     /// Returns the peer that is most likely to know the entity, without asking.
     pub(super) fn likeliest(&self, inner: &Inner, id: &EntityId) -> Result<NodeId, SystemError> {
         let connected = self.host(id.kind()).filter(|host| inner.peers.attached(*host).is_some());
-        connected.or_else(|| Candidates::of(inner).first.first().map(|peer| peer.id)).ok_or_else(|| not_hosted(id))
+        if let Some(host) = connected.filter(|host| inner.peers.is_requested(*host)) {
+            return Ok(host);
+        }
+        let Candidates { first, .. } = Candidates::of(inner);
+        let likeliest = first.iter().find(|peer| Some(peer.id) == connected).or_else(|| first.first());
+        likeliest.map(|peer| peer.id).ok_or_else(|| not_hosted(id))
     }
 
     /// Returns a peer that knows the entity, or the only one that could.

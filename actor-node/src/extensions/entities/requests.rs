@@ -14,6 +14,7 @@ use super::{
     guesses::Candidates,
     names::{moving, not_hosted},
     placement::owner_of,
+    same_store::clearance::clearance,
     table::Entities,
     transfer::{self, Part, Step, Transfer},
 };
@@ -236,16 +237,22 @@ where
     /// Runs the request if this node may serve it, and otherwise names the node that does. `operator` is for the log.
     async fn run_here(
         &self,
-        inner: &Inner,
+        inner: &Arc<Inner>,
         id: &EntityId,
         fields: A,
         operator: NodeId,
     ) -> Result<Served<R>, SystemError> {
-        let host = match (Entities::of(inner).host(id.kind()), owner_of(inner, id).unwrap_or(inner.id)) {
-            (Some(host), owner) if owner == inner.id || self.effect == Effect::Lists => host,
+        let entities = Entities::of(inner);
+        let may_list = self.effect == Effect::Lists && !entities.moves.lacks_store(inner.id, id.kind());
+        let host = match (entities.host(id.kind()), owner_of(inner, id).unwrap_or(inner.id)) {
+            (Some(host), owner) if owner == inner.id || may_list => host,
             (_, owner) if owner != inner.id => return Ok(Served::Elsewhere(owner.to_bits())),
             _ => return Err(not_hosted(id)),
         };
+        // Not every request loads its entity, and none may read a wrong store.
+        if let Some(cleared) = clearance(inner, id.kind()) {
+            cleared.await.map_err(|error| unserved(id, error.to_string()))?;
+        }
         let answer = (self.run)(&*host, id.key(), fields).await?;
         if self.effect == Effect::Changes {
             let operation = self.operation.name();
@@ -290,6 +297,10 @@ fn explain(error: SystemError, id: &EntityId, node: NodeId) -> SystemError {
         return error;
     }
     let why = format!("node {node} has no operations on entities, because it was built without the feature `entities`");
+    unserved(id, why)
+}
+
+fn unserved(id: &EntityId, why: String) -> SystemError {
     SystemError::Storage { actor: id.to_string().into(), why: why.into(), outcome: Outcome::NotExecuted }
 }
 

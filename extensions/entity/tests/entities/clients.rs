@@ -158,3 +158,15 @@ async fn a_client_asks_other_servers_once_the_named_ones_all_lack_the_type() {
     assert_eq!(client.entity::<Account>("anna").deposit(5).await, Ok(5));
     assert_eq!(other.entity::<Account>("anna").balance().await, Ok(5));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_named_server_comes_first_also_after_the_type_was_found_on_another() {
+    let client = client_of(&[]).await;
+    let (other, _mailer) = unrelated_server(&client, Node::builder()).await;
+    assert_eq!(client.entity::<Account>("anna").balance().await, Ok(0));
+    let named = server(Node::builder(), &MemoryStore::new()).await;
+    client.connect(named.address()).await.unwrap();
+    assert_eq!(client.entity::<Account>("bert").deposit(5).await, Ok(5));
+    assert_eq!(named.entity::<Account>("bert").balance().await, Ok(5));
+    assert_eq!(other.entity::<Account>("bert").balance().await, Ok(0));
+}

@@ -8,7 +8,7 @@ use distributed_actor::{
     entities::{Entities, Inventory as _},
     health::ProblemKind,
 };
-use futures::{FutureExt as _, future::join_all};
+use futures::{FutureExt as _, StreamExt as _, future::join_all};
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -56,6 +56,14 @@ async fn deposit(node: &Node) {
     for key in 0..ACCOUNTS {
         node.entity::<Account>(key.to_string()).deposit(5).await.unwrap();
     }
+}
+
+async fn filled_store() -> MemoryStore {
+    let store = MemoryStore::new();
+    let earlier = crate::bank::node(store.clone()).await;
+    deposit(&earlier).await;
+    earlier.shutdown().await;
+    store
 }
 
 async fn balances(node: &Node) -> Vec<Result<u64, SystemError>> {
@@ -180,6 +188,29 @@ async fn one_host_that_has_saved_does_not_stop_several_that_agree() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn one_host_that_has_saved_does_not_stop_several_that_have_only_read() {
+    let network = network();
+    let store = filled_store().await;
+    let [first, second] = [host(&network, store.clone()).await, host(&network, store).await];
+    let late = cut_off(&network, &[&first, &second], MemoryStore::new(), true).await;
+    late.entity::<Account>("other").deposit(1).await.unwrap();
+    while_reading(&[&first, &second], 5, async { network.heal() }).await;
+    assert!(first.is_ready() && second.is_ready() && refusal(&late).contains("different stores"));
+    assert_eq!(late.entity_keys::<Account>("").map(Result::unwrap).count().await, ACCOUNTS);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_that_has_only_read_an_empty_store_makes_way_for_one_with_states() {
+    let network = network();
+    let wrong = host(&network, MemoryStore::new()).await;
+    assert_eq!(balances(&wrong).await, vec![Ok(0); ACCOUNTS]);
+    let right = host(&network, filled_store().await).await;
+    sleep(5 * SECOND).await;
+    while_reading(&[&wrong, &right], 5, async {}).await;
+    assert!(right.is_ready() && refusal(&wrong).contains("different stores"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_host_whose_store_is_down_starts_and_compares_before_its_first_load() {
     let network = network();
     let first = host(&network, MemoryStore::new()).await;
@@ -230,6 +261,7 @@ async fn a_host_that_is_alone_loads_nothing_from_an_empty_store() {
         panic!("it has loaded")
     };
     assert!(error.outcome() == Outcome::NotExecuted && error.to_string().contains("joined its cluster"), "{error}");
+    assert!(alone.entity_keys::<Account>("").next().await.unwrap().is_err());
 
     // A call waits for a contact that starts later.
     let contact = async {
@@ -243,10 +275,7 @@ async fn a_host_that_is_alone_loads_nothing_from_an_empty_store() {
 #[tokio::test(start_paused = true)]
 async fn a_host_that_is_alone_serves_with_states_without_listings_or_as_the_first() {
     let network = network();
-    let filled = MemoryStore::new();
-    let earlier = crate::bank::node(filled.clone()).await;
-    deposit(&earlier).await;
-    earlier.shutdown().await;
+    let filled = filled_store().await;
     let began = Instant::now();
     let nodes = [
         network.node_with(hosting(&["node0", "nowhere"], MemoryStore::new())).await,

@@ -177,7 +177,8 @@ impl Comparison {
             Ok(true) => {
                 let has_saved = self.has_saved();
                 let findings = self.check.findings.borrow();
-                Look::Seen { serves: findings.stage == Stage::Serving && findings.refusal.is_none(), has_saved }
+                let may_serve = findings.refusal.is_none();
+                Look::Seen { serves: findings.stage == Stage::Serving && may_serve, has_saved: has_saved && may_serve }
             }
             Ok(false) => Look::Unseen(self.standing(!self.host.is_store_empty().await)),
             Err(_) => Look::StoreFails,

@@ -56,7 +56,8 @@ impl Findings {
 
     /// Returns `true` if loads have to wait for the answers of these hosts.
     pub(super) fn waits_for(&self, mut hosts: impl Iterator<Item = NodeId>) -> bool {
-        let is_confirmed = self.stage == Stage::Serving && self.has_companion();
+        // No host serves a type that is not used, but the companion's node may have saved other types.
+        let is_confirmed = (self.stage == Stage::Serving && self.has_companion()) || self.has_companion_that_saved();
         !is_confirmed && hosts.any(|host| matches!(self.stores.get(&host), None | Some(OtherStore::Missed)))
     }
 

@@ -23,7 +23,7 @@ pub(super) enum Stage {
     Yielded,
 }
 
-/// The fields count in this order, which is part of the protocol.
+/// The fields count in this order, after [`is_backed`](Self::is_backed). That is part of the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Merit {
     /// `true` if the host, or one with the same store, has saved an entity since its start.
@@ -44,15 +44,31 @@ pub(super) enum Verdict {
     Yields,
 }
 
+impl Merit {
+    /// Returns `true` if several hosts have this store, and it has states. No single host stops these, whatever it has saved.
+    fn is_backed(self) -> bool {
+        self.has_companion && self.has_states
+    }
+
+    /// Returns `true` if nothing but the host's start speaks for its store.
+    fn is_bare(self) -> bool {
+        !self.has_saved && !self.has_states && !self.has_companion
+    }
+}
+
 impl Standing {
     pub(super) fn against(self, other: Self) -> Verdict {
         let are_level =
             self.merit.has_saved && other.merit.has_saved && self.merit.has_companion == other.merit.has_companion;
         match (self.stage, other.stage) {
-            (_, Stage::Yielded) | (Stage::Serving, Stage::Starting) => Verdict::Serves,
+            (_, Stage::Yielded) => Verdict::Serves,
+            // A wrong host that has only read its empty store must not keep out those with the states.
+            (Stage::Serving, Stage::Starting) if self.merit.is_bare() && other.merit.has_states => Verdict::Yields,
+            (Stage::Starting, Stage::Serving) if other.merit.is_bare() && self.merit.has_states => Verdict::Serves,
+            (Stage::Serving, Stage::Starting) => Verdict::Serves,
             (Stage::Starting, Stage::Serving) => Verdict::Yields,
             (Stage::Serving, Stage::Serving) if are_level => Verdict::Disputes,
-            _ if self.merit > other.merit => Verdict::Serves,
+            _ if (self.merit.is_backed(), self.merit) > (other.merit.is_backed(), other.merit) => Verdict::Serves,
             _ => Verdict::Yields,
         }
     }
