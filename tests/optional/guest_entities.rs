@@ -157,7 +157,10 @@ async fn a_call_that_takes_effect_once_gives_its_reference_after_a_reset_and_has
 async fn a_guest_that_chooses_the_ids_of_its_calls_neither_blocks_nor_erases_a_key_of_the_program() {
     let network = Network::seeded(1);
     let open = Entities::new(MemoryStore::new()).open_to_guests().guest_methods(["bump"]);
-    let server = network.node_with(|node| node.guests().entities::<Board>("Board", open)).await;
+    let hosting = |node: NodeBuilder| {
+        node.guests().admit(|call| Ok::<_, &str>(call.user("anna"))).entities::<Board>("Board", open)
+    };
+    let server = network.node_with(hosting).await;
     let guest = network.node().await;
     let here = server.entity::<Board>("a");
     let board = guest.entity::<Board>("a");

@@ -130,7 +130,8 @@ async fn a_stored_result_is_plain_and_is_compressed_for_each_caller_anew() {
     for compresses in [true, false, true] {
         let builder = || if compresses { lz4(Node::builder()) } else { Node::builder() };
         let journals = Entities::new(store.clone()).open_to_guests().guest_methods(["append", "copy_to", "texts"]);
-        let server = builder().listen("mem://?").entities::<Journal>("Journal", journals).start().await.unwrap();
+        let server = builder().listen("mem://?").admit(|call| Ok::<_, &str>(call.user("anna")));
+        let server = server.entities::<Journal>("Journal", journals).start().await.unwrap();
         let client = builder().start().await.unwrap();
         client.connect(server.address()).await.unwrap();
         let journal: ActorRef<Journal> = client.entity("main");

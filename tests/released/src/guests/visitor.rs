@@ -81,7 +81,9 @@ impl Guest {
         assert_eq!(self.lobby.user().await.unwrap().as_deref(), user);
         self.each_call_runs_on_a_clone().await;
         self.reaches_only_what_it_was_given().await;
-        self.reaches_only_open_entities(user).await;
+        // The other logins only attach a value.
+        let has_user = user == Some("anna");
+        self.reaches_only_open_entities(has_user).await;
         self.comes_back_without_its_references_after_a_logout().await;
         self.node.shutdown().await;
     }
@@ -108,12 +110,12 @@ impl Guest {
         assert_eq!(self.given.name().await.unwrap(), "given");
     }
 
-    async fn reaches_only_open_entities(&self, user: Option<&str>) {
+    async fn reaches_only_open_entities(&self, has_user: bool) {
         let key = self.node.id().to_string();
         let seat = self.node.entity::<Seat>(key.clone());
         for _ in 0..2 {
             let booking = seat.book().exactly_once().key("first").await;
-            assert!(booking == Ok(1) || (user.is_none() && needs_user(&booking)), "{booking:?}");
+            assert!(booking == Ok(1) || (!has_user && needs_user(&booking)), "{booking:?}");
         }
         seat.keep(self.node.spawn(Peer::create("seated".into())).into()).await.unwrap();
         assert_eq!(seat.call_back().await.unwrap(), [Some("seated".into())]);

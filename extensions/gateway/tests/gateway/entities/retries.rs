@@ -98,7 +98,7 @@ async fn without_a_user_only_random_keys_are_taken_and_each_takes_effect_once_wh
             let request = keyed("/boards/a/add", token, key);
             ask(web, if is_numbered { request.header("idempotency-oldest", 1) } else { request }, r#"{"n": 1}"#).await
         };
-        let of_uuid = format!("{UUID_4}.1");
+        let of_uuid = format!("{}.1", UUID_4.replace("0b9f", "1c0a"));
         let random = [(UUID_4, false), (UUID_7, false), (&of_uuid, true), ("1fz3k9q-x81b2m-15gq0ta-9vd.1", true)];
         for (total, (key, is_numbered)) in (1..).zip(random) {
             for token in ["one", "other"] {
