@@ -1,15 +1,41 @@
-//! Stops actors without losing the work that they have accepted.
+//! Stops actors without losing the work that they have accepted, or kills them.
 
 use std::{mem::DropGuard, sync::Arc};
 
 use crate::{
-    ActorSystem, AnyLocal, WeakAnyLocal,
+    ActorSystem, AnyLocal, CancelToken, SystemError, Terminated, WeakAnyLocal,
     cell::{ActorCell, Job, enqueue::Stop},
-    context::{cancel::Latch, wait_recording::await_request},
+    context::{
+        cancel::{CancelOnDrop, Latch},
+        wait_recording::await_request,
+    },
+    push_and_tidy,
     system::internals::StopTime,
 };
 
 impl<S: ActorSystem> ActorCell<S> {
+    /// Asks the present state to stop at its next await. Returns a token that is cancelled when that state is gone.
+    pub(crate) fn begin_kill(&self) -> Result<CancelToken, SystemError> {
+        let gone = CancelToken::new();
+        // The lock makes sure that the request does not reach a later state.
+        let mut link_state = self.listeners().link_state();
+        if link_state.over.is_some() {
+            return Err(SystemError::UnknownActor { actor: self.id.to_string().into() });
+        }
+        if self.owner().is_some_and(|owner| owner.is_vacant()) {
+            gone.cancel();
+            return Ok(gone);
+        }
+        push_and_tidy(&mut link_state.links.kills, CancelOnDrop(gone.clone()), |kill| !kill.0.is_cancelled());
+        let idle = self.mailbox.stop(Stop::Now);
+        drop(link_state);
+        match idle {
+            Some(state) => self.finish_elsewhere(state, Terminated::Stopped),
+            None => self.take_over_from_caller(),
+        }
+        Ok(gone)
+    }
+
     /// Refuses new calls, and stops the actor when the accepted ones have run. Does not wait for clients.
     pub(super) fn stop_after_queue(&self) {
         self.mailbox.stop_input();

@@ -3,10 +3,8 @@
 use std::future::pending;
 
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, FailureOf, SystemError, Terminated,
-    cell::{ActorCell, enqueue::Stop},
+    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, FailureOf, SystemError,
     context::{cancel::CancelOnDrop, wait_recording::await_request},
-    push_and_tidy,
 };
 
 impl<A: ?Sized + Callable> ActorRef<A> {
@@ -52,29 +50,5 @@ impl<S: ActorSystem> AnyLocal<S> {
             await_request(waits, gone?.0.or_cancelled(pending::<()>())).await;
             Ok(())
         }
-    }
-}
-
-impl<S: ActorSystem> ActorCell<S> {
-    /// Asks the present state to stop at its next await. Returns a token that is cancelled when that state is gone.
-    pub(crate) fn begin_kill(&self) -> Result<CancelToken, SystemError> {
-        let gone = CancelToken::new();
-        // The lock makes sure that the request does not reach a later state.
-        let mut link_state = self.listeners().link_state();
-        if link_state.over.is_some() {
-            return Err(SystemError::UnknownActor { actor: self.id.to_string().into() });
-        }
-        if self.owner().is_some_and(|owner| owner.is_vacant()) {
-            gone.cancel();
-            return Ok(gone);
-        }
-        push_and_tidy(&mut link_state.links.kills, CancelOnDrop(gone.clone()), |kill| !kill.0.is_cancelled());
-        let idle = self.mailbox.stop(Stop::Now);
-        drop(link_state);
-        match idle {
-            Some(state) => self.finish_elsewhere(state, Terminated::Stopped),
-            None => self.take_over_from_caller(),
-        }
-        Ok(gone)
     }
 }

@@ -397,7 +397,7 @@ impl Peers {
         }
     }
 
-    #[cfg_attr(not(feature = "entities"), expect(dead_code, reason = "only the search for entities asks"))]
+    #[allow(dead_code, reason = "only an extension needs it, and a build may have none that does")]
     pub(crate) fn is_requested(&self, node: NodeId) -> bool {
         lock(&self.table).peers.get(&node).is_some_and(|peer| peer.is_requested)
     }
