@@ -75,6 +75,7 @@ fn the_documentation_lists_every_operation_that_needs_permission() {
     assert!(in_code.remove("leave_service") && security.contains("`lookup`, and so does `leave_service`"));
     assert!(in_code.remove("stop_after_queue") && security.contains("stop any actor, also with `stop_after_queue`"));
     assert!(in_code.remove("kill") && in_code.remove("kill_entity") && security.contains("`kill` and `kill_entity`"));
+    assert!(in_code.remove("look_for_beacon") && security.contains("compare stores with `look_for_beacon`"));
     for of_posts in ["long_post", "post_senders", "open_posts", "retry_posts", "drop_posts"] {
         assert!(in_code.remove(of_posts) && security.contains(&format!("`{of_posts}` as `")), "{of_posts}");
     }
