@@ -60,7 +60,7 @@ impl NodeBuilder {
     ///   host has saved entities, then a store with states, then a store that several hosts have, and then the earlier start.
     /// - If the other one has started already, it is not ready, and the others run its entities. That lasts until it is restarted, or
     ///   until a serving host has its store.
-    /// - If both have saved entities, both refuse until one is gone. But a single host yields to several that agree.
+    /// - If both had saved entities before they met, both refuse until one is gone. But a single host yields to several that agree.
     /// - A host that is not ready because it has not found its cluster loads nothing from a store without any state. Its calls wait for
     ///   5 s, and then fail. This needs a store that can list its contents.
     ///

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     bank::Account,
-    journal::all_see,
+    journal::{Journal, all_see},
     restorable::Restorable,
     shaky::{Line, Shaky},
 };
@@ -221,6 +221,64 @@ async fn a_host_whose_store_is_down_starts_and_compares_before_its_first_load() 
     sleep(5 * SECOND).await;
     while_reading(&[&first, &second], 5, async { wrong.set_line(Line::Works) }).await;
     assert!(refusal(&second).contains("different stores"), "{}", refusal(&second));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_that_has_saved_only_since_it_met_the_other_makes_way() {
+    let network = network();
+    let store = Shaky::steady();
+    let first = host(&network, store.entities()).await;
+    deposit(&first).await;
+    store.set_line(Line::Refused);
+    let wrong = host(&network, MemoryStore::new()).await;
+    let deposits =
+        join_all((0..ACCOUNTS).map(async |key| wrong.entity::<Account>(format!("new {key}")).deposit(1).await));
+    assert!(deposits.await.contains(&Ok(1)));
+    store.set_line(Line::Works);
+    sleep(10 * SECOND).await;
+    while_reading(&[&first, &wrong], 5, async {}).await;
+    assert!(first.is_ready() && refusal(&wrong).contains("different stores"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_with_a_silent_store_delays_no_other_start() {
+    let network = network();
+    let store = Shaky::steady();
+    // No entity of the second type is ever loaded.
+    let start = |accounts: Entities<Account>, line: &Shaky| {
+        let journals = line.entities::<Journal>();
+        network.node_with(|node| hosting(&["node0"], accounts)(node).entities::<Journal>("Journal", journals))
+    };
+    let first = start(store.entities(), &store).await;
+    let line = store.other_line();
+    let _second = start(line.entities(), &line).await;
+    deposit(&first).await;
+    line.set_line(Line::Silent);
+
+    let began = Instant::now();
+    let _third = start(store.entities(), &store).await;
+    assert!(began.elapsed() < SECOND, "{:?}", began.elapsed());
+
+    let began = Instant::now();
+    let started = try_start(host(&network, MemoryStore::new())).await;
+    assert!(started.is_err_and(|error| error.contains("different stores")));
+    assert!(began.elapsed() < 3 * SECOND, "{:?}", began.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_a_host_has_saved_of_another_type_does_not_stop_several_that_agree() {
+    let network = network();
+    let store = filled_store().await;
+    let [first, second] = [host(&network, store.clone()).await, host(&network, store).await];
+    let line = Shaky::steady();
+    line.set_line(Line::Refused);
+    let with_journals =
+        |node| hosting(&["node0"], line.entities())(node).entities::<Journal>("Journal", MemoryStore::new());
+    let wrong = network.node_with(with_journals).await;
+    wrong.entity::<Journal>("north").count().await.unwrap();
+    sleep(5 * SECOND).await;
+    while_reading(&[&first, &second], 5, async { line.set_line(Line::Works) }).await;
+    assert!(refusal(&wrong).contains("different stores"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -125,8 +125,9 @@ impl Comparison {
     fn hosts_to_ask(&self) -> Vec<NodeId> {
         let view = board(&self.inner).view();
         let hosts: BTreeSet<_> = self.check.other_hosts(&view).map(Member::id).collect();
+        let has_saved = self.has_saved();
         let mut to_ask = Vec::new();
-        self.check.findings.send_modify(|findings| to_ask = findings.hosts_to_ask(&hosts));
+        self.check.findings.send_modify(|findings| to_ask = findings.hosts_to_ask(&hosts, has_saved));
         to_ask
     }
 
@@ -136,7 +137,13 @@ impl Comparison {
         let mut unseen = Vec::new();
         while let Some((host, found)) = answers.next().await {
             match found {
-                OtherStore::Different(_) => unseen.push((host, found)),
+                OtherStore::Different(other) => {
+                    unseen.push((host, found));
+                    // That decides a start, which a silent host must not hold up while calls wait here.
+                    if other.stage == Stage::Serving && self.check.findings.borrow().stage == Stage::Starting {
+                        break;
+                    }
+                }
                 found => {
                     let was_withheld = self.check.withholds_from(&self.inner, host);
                     self.check.findings.send_modify(|findings| _ = findings.add(host, found));
@@ -146,6 +153,7 @@ impl Comparison {
                 }
             }
         }
+        drop(answers);
         // A failover may have taken the beacon from this host's own store, too. Then the looks prove nothing.
         let is_still_set = if unseen.is_empty() { Ok(true) } else { self.host.sees_beacon(beacon).await };
         self.host.remove_beacon(beacon, epoch).await;
@@ -180,7 +188,10 @@ impl Comparison {
                 let may_serve = findings.refusal.is_none();
                 Look::Seen { serves: findings.stage == Stage::Serving && may_serve, has_saved: has_saved && may_serve }
             }
-            Ok(false) => Look::Unseen(self.standing(!self.host.is_store_empty().await)),
+            Ok(false) => {
+                let own = self.standing(!self.host.is_store_empty().await);
+                Look::Unseen(self.check.findings.borrow().towards(beacon.owner, own))
+            }
             Err(_) => Look::StoreFails,
         }
     }
@@ -242,8 +253,10 @@ impl Comparison {
         let has_saved = self.has_saved();
         let findings = self.check.findings.borrow();
         let started_at = self.check.started_at.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let has_saved = has_saved || findings.has_companion_that_saved();
         let merit = Merit {
-            has_saved: has_saved || findings.has_companion_that_saved(),
+            had_saved: has_saved,
+            has_saved,
             has_states,
             has_companion: findings.has_companion(),
             seniority: Reverse((started_at.as_millis(), self.inner.id.to_bits())),

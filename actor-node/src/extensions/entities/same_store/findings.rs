@@ -19,6 +19,8 @@ pub(super) struct Findings {
     /// How often this host could not set its beacon, and the latest error.
     pub(super) failures: Option<(u64, StoreError)>,
     stores: BTreeMap<NodeId, OtherStore>,
+    /// For each other host, whether this one had saved an entity when they met.
+    had_saved: BTreeMap<NodeId, bool>,
     /// The hosts that were found to have the same store while this one did not refuse. So a further host settles no dispute.
     companions: BTreeSet<NodeId>,
 }
@@ -62,7 +64,8 @@ impl Findings {
     }
 
     /// Forgets all but these hosts, and returns those that have to be asked.
-    pub(super) fn hosts_to_ask(&mut self, hosts: &BTreeSet<NodeId>) -> Vec<NodeId> {
+    pub(super) fn hosts_to_ask(&mut self, hosts: &BTreeSet<NodeId>, has_saved: bool) -> Vec<NodeId> {
+        self.had_saved = hosts.iter().map(|host| (*host, *self.had_saved.get(host).unwrap_or(&has_saved))).collect();
         self.stores.retain(|host, _| hosts.contains(host));
         self.companions.retain(|host| hosts.contains(host));
         // A decision needs the present state of all hosts.
@@ -102,8 +105,14 @@ impl Findings {
 
     /// Returns what this host has to do, and because of which host, unless it may serve.
     pub(super) fn verdict(&self, own: Standing) -> Option<(Verdict, NodeId)> {
-        let verdicts = self.rivals().map(|(host, other)| (own.against(other), host));
+        let verdicts = self.rivals().map(|(host, other)| (self.towards(host, own).against(other), host));
         verdicts.max().filter(|(verdict, _)| *verdict != Verdict::Serves)
+    }
+
+    /// Returns this host's standing towards another one. What it has saved since they met is no reason for both to refuse.
+    pub(super) fn towards(&self, host: NodeId, mut own: Standing) -> Standing {
+        own.merit.had_saved &= self.had_saved.get(&host) != Some(&false) || self.has_companion_that_saved();
+        own
     }
 
     /// Returns `true` if this host has yielded, and no serving host has its store. It must not begin to serve only because the others

@@ -26,6 +26,8 @@ pub(super) enum Stage {
 /// The fields count in this order, after [`is_backed`](Self::is_backed). That is part of the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Merit {
+    /// `true` if `has_saved` held when the two hosts met.
+    pub(super) had_saved: bool,
     /// `true` if the host, or one with the same store, has saved an entity since its start.
     pub(super) has_saved: bool,
     pub(super) has_states: bool,
@@ -59,7 +61,7 @@ impl Merit {
 impl Standing {
     pub(super) fn against(self, other: Self) -> Verdict {
         let are_level =
-            self.merit.has_saved && other.merit.has_saved && self.merit.has_companion == other.merit.has_companion;
+            self.merit.had_saved && other.merit.had_saved && self.merit.has_companion == other.merit.has_companion;
         match (self.stage, other.stage) {
             (_, Stage::Yielded) => Verdict::Serves,
             // A wrong host that has only read its empty store must not keep out those with the states.
@@ -80,9 +82,10 @@ mod tests {
 
     fn all(id: u128) -> impl Iterator<Item = Standing> {
         [Stage::Starting, Stage::Idle, Stage::Serving].into_iter().flat_map(move |stage| {
-            (0..16).map(move |bits| Standing {
+            (0..32).map(move |bits| Standing {
                 stage,
                 merit: Merit {
+                    had_saved: bits & 17 == 17,
                     has_saved: bits & 1 != 0,
                     has_states: bits & 2 != 0,
                     has_companion: bits & 4 != 0,
@@ -93,11 +96,11 @@ mod tests {
     }
 
     #[test]
-    fn of_two_hosts_one_serves_unless_both_have_saved() {
+    fn of_two_hosts_one_serves_unless_both_had_saved() {
         for (one, other) in all(1).flat_map(|one| all(2).map(move |other| (one, other))) {
             match (one.against(other), other.against(one)) {
                 (Verdict::Serves, Verdict::Yields) | (Verdict::Yields, Verdict::Serves) => {}
-                (Verdict::Disputes, Verdict::Disputes) => assert!(one.merit.has_saved && other.merit.has_saved),
+                (Verdict::Disputes, Verdict::Disputes) => assert!(one.merit.had_saved && other.merit.had_saved),
                 verdicts => panic!("{verdicts:?} for {one:?} and {other:?}"),
             }
         }

@@ -58,6 +58,12 @@ async fn a_message_in_an_interceptor_outlasts_the_last_reference() {
     for (sender, node) in [(0, &host), (1, &client)] {
         ActorRef::with_interceptor(&node.entity::<Till>("north"), waiting(100)).note(sender, 0).send().unwrap();
     }
+    let served = host.spawn(Till::default());
+    host.register("till", &served).unwrap();
+    let service = client.service::<Till>(host.address(), "till").unwrap();
+    ActorRef::with_interceptor(&service, waiting(100)).note(0, 0).send().unwrap();
+    drop(service);
     sleep(Duration::from_secs(1)).await;
+    assert_eq!(served.close().await.unwrap().1, BTreeMap::from([(0, 1)]));
     assert_eq!(host.entity::<Till>("north").close().await.unwrap().1, BTreeMap::from([(0, 1), (1, 1)]));
 }
