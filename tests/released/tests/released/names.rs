@@ -278,6 +278,7 @@ fn each_public_type_keeps_its_name() {
         supervision::SupervisorBuilder<Node> => "actor_supervision::builder::SupervisorBuilder<actor_node::node::Node>",
         supervision::SupervisorMethods<Node> => "actor_supervision::supervisor::SupervisorMethods<actor_node::node::Node>",
         supervision::Tree<Node> => "actor_supervision::tree::Tree<actor_node::node::Node>",
+        dyn supervision::TreeOwner<Node, ()> => "dyn actor_supervision::owner::TreeOwner<actor_node::node::Node, ()>",
         system::AnyLocal<Node> => "actor_core::system::handles::AnyLocal<actor_node::node::Node>",
         system::AnyRef<Node> => "actor_core::call::forward::AnyRef<actor_node::node::Node>",
         system::As<u8, true> => "actor_wire::reply::As<u8, true>",
