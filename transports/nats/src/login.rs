@@ -71,7 +71,7 @@ fn normalize_credentials(file: &[u8]) -> Result<String, &'static str> {
     let mut values = words.windows(3).filter(is_value).map(|words| words[1]);
     let jwt = values.find(|value| is_jwt(value)).ok_or("cannot parse the credentials: they have no JWT")?;
     values
-        .map(|seed| block("NATS USER JWT", jwt) + &block("USER NKEY SEED", seed))
+        .map(|seed| [block("NATS USER JWT", jwt), block("USER NKEY SEED", seed)].concat())
         .find(|credentials| ConnectOptions::with_credentials(credentials).is_ok())
         .ok_or("cannot parse the credentials: no valid seed follows the JWT")
 }
