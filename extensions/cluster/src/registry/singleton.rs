@@ -88,8 +88,8 @@ impl Registry {
     /// overlap only if a method blocks its thread, if the host's process was suspended, or if the cluster has more than `size`
     /// nodes. In the last case, one of them stops 3 s after the two hosts see each other, and [`Node::health`] names the cause.
     ///
-    /// The kill reaches the actor's tasks, and the supervision trees that were started with its context. It does not reach the running
-    /// methods of its [children](actor_core::Context::spawn).
+    /// The kill reaches the actor's tasks, its [children](actor_core::Context::spawn), and the supervision trees that were started with its
+    /// context. It does not reach the children of the actors in those trees, or actors on other nodes.
     ///
     /// `make` must not block: it runs where the node serves its connections. The returned offer counts as a handle of
     /// the node, so drop it if the node is to end with its last handle.
