@@ -111,7 +111,9 @@ impl Findings {
 
     /// Returns this host's standing towards another one. What it has saved since they met is no reason for both to refuse.
     pub(super) fn towards(&self, host: NodeId, mut own: Standing) -> Standing {
-        own.merit.had_saved &= self.had_saved.get(&host) != Some(&false) || self.has_companion_that_saved();
+        if self.had_saved.get(&host) == Some(&false) && !self.has_companion_that_saved() {
+            own.merit.had_saved = false;
+        }
         own
     }
 
