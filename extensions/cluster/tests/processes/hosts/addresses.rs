@@ -135,7 +135,7 @@ async fn a_client_with_the_address_of_its_server_does_not_dial_itself_in_an_outa
         let mut limits = Limits::default();
         limits.dial_time_max = Duration::from_millis(500);
         let strays = Arc::new(AtomicUsize::new(0));
-        let client = Node::builder().limits(limits).transport(Counting(strays.clone()));
+        let client = Node::builder().limits(limits).transport(Counting(strays.clone())).danger_allow_plaintext();
         let client = client.listen(format!("tcp://0.0.0.0:{port}")).start().await.unwrap();
         let echo: ActorRef<Echo> = client.lookup(format!("tcp://10.77.0.2:{port}"), "echo").await.unwrap();
 
