@@ -230,7 +230,7 @@ pub use actor_node::snapshot;
 /// actor of its own can spawn an empty one to get that node.
 ///
 /// # At the end of a program
-/// A runtime that ends drops its actors, as it drops its tasks, and does not wait for `#[on_stop]`. To wait for one actor, await
+/// A runtime that ends drops its actors, as it drops its tasks, and skips an `#[on_stop]` that is `async`. To wait for one actor, await
 /// [`stop`](ActorRef::stop). To stop all standalone actors of the runtime in order, also those of libraries, await
 /// `actor.system().shutdown()` on any of them.
 ///

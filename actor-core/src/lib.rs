@@ -47,7 +47,11 @@ pub use self::{
         ties::Tie,
     },
     context::{
-        cancel::CancelToken, error_type::ErrorType, frame::in_start_of_singleton, peer::Peer, scope::CallScope,
+        cancel::CancelToken,
+        error_type::ErrorType,
+        frame::{in_actor, in_start_of_singleton},
+        peer::Peer,
+        scope::CallScope,
         trace::TracePropagator,
     },
     durable::{
@@ -65,6 +69,7 @@ pub use self::{
         context::Caller,
         hooks::{Monitor, ReminderHandler, TerminationHandler},
         inputs::Attachment,
+        main_backlog::await_backlog_at_end,
         options::{Decide, Overflow, Overflowed, SpawnOptions, Transform},
         reserved::{Reserved, reserve},
         shutdown::shutdown,
@@ -86,7 +91,8 @@ pub use self::{
     },
     statistics::{
         CallSide, Calling, ChildReport, DescribeSupervisor, DurationTotals, ExitEvent, FailureEvent, FlowTotals,
-        LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport, Supervisors,
+        HangingMethod, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport,
+        Supervisors,
         actor_state::{ActorState, RunningCall, WaitingJob},
     },
     streams::stream_end::serve_pull,
@@ -239,7 +245,7 @@ pub mod __macro {
             interface::{Inherits, Interface, InterfaceOf, TypedMethods},
         },
         system::{
-            FindProtocols, LendOf, Message, Open,
+            FindProtocols, LendOf, Message, Open, StopHookForm,
             answer::{Answer, Declares, MaybeFuture, NotFuture, answer},
             assertions::{
                 Carried, Check, Checked, CodecOf, ContextParameter, PutDistributedOnTheMethod, ReentrantState,

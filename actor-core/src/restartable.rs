@@ -4,15 +4,15 @@ use std::{
     fmt,
     future::poll_fn,
     marker::PhantomData,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll},
 };
 
 use crate::{
-    ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
-    Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
+    ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf,
+    Local, Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
     call::CallOptions,
-    cell::{ActorCell, CellCore, access::TypedActor, enqueue::Stop},
+    cell::{ActorCell, CellCore, Counted, access::TypedActor, enqueue::Stop},
     context::waits::Waits,
     lifecycle::{
         construct::{Construction, for_caller},
@@ -338,6 +338,29 @@ where
         if let Some(gate) = &self.gate {
             gate.open();
         }
+    }
+
+    /// Asks the actor to stop in order when it has run the calls and messages that it has accepted. [`stop`](Self::stop) cuts that short.
+    ///
+    /// Returns a future that has to be polled, and that completes when the last of them has begun. Returns `None` if it has already.
+    #[must_use]
+    pub fn stop_after_queue(&self) -> Option<BoxFuture<'static, ()>> {
+        if self.gate.as_ref().is_some_and(|gate| !gate.is_open()) {
+            self.stop();
+            return None;
+        }
+        AnyLocal(Counted::new(self.cell.clone())).stop_after_accepted()
+    }
+
+    /// Returns `true` if a task waits for the actor's end, or another actor monitors it or is linked to it.
+    #[must_use]
+    pub fn is_watched(&self) -> bool {
+        self.cell.listeners.get().is_some_and(|listeners| listeners.is_watched())
+    }
+
+    /// Notes that the actor's stop hook only stops other actors. If the end of its runtime skips that hook, nothing is logged.
+    pub fn hook_only_stops_others(&self) {
+        self.cell.listeners().hook_only_stops_others.store(true, Relaxed);
     }
 
     /// Asks the actor to stop in order, with `reason` as its exit reason. Linked actors receive this reason.

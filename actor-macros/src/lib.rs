@@ -45,7 +45,7 @@ use proc_macro::TokenStream;
 ///
 /// - `name = ".."`: the whole name on the wire.
 /// - `cancellable`: the method ends at its next await if its caller gives up. By default, it runs to its end.
-/// - `complete`: the method is not dropped if it hangs after its remote caller has left, nor cancelled by a shutdown.
+/// - `complete`: the method is not dropped if it hangs after its caller's timeout, nor cancelled by a shutdown.
 /// - `urgent`: calls of the method go ahead of all others that wait for the actor.
 /// - `idempotent`: running a call twice does no harm. A reference from `Node::replicas` then repeats it on another
 ///   server if its own is lost, even if it may have run.
@@ -229,7 +229,7 @@ use proc_macro::TokenStream;
 ///
 /// `#[on_stop]` does not run after a panic, a failed start or a kill. `#[on_stop(always)]` runs once in these cases, too, when the
 /// state may be half changed. After a kill, or if a shutdown cuts a method short, it runs only up to its first await.
-/// Without a `shutdown`, the runtime may end before it has run.
+/// If the runtime or the node ends without a `shutdown`, a plain `fn` runs unless a method was cut short, and an `async fn` is skipped.
 ///
 #[doc = include_str!("reentrant.md")]
 #[doc(alias("service", "interface"))]

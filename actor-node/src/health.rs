@@ -50,10 +50,14 @@ pub enum ProblemKind {
     UnclaimedStates,
     /// Reminders of entities are due, and their type has no method under `#[on_reminder]`.
     UnhandledReminder,
-    /// An actor or a connection has more calls than it can finish in time.
+    /// An actor or a connection has more calls or messages than it can finish in time.
     Overloaded,
     /// The program has called [`not_ready`](crate::Node::not_ready).
     NotReady,
+    /// A topmost supervisor has given up, and the program does not await its end.
+    SupervisorFailed,
+    /// A method seems to hang, and keeps other calls waiting.
+    HangingMethod,
 }
 
 impl Problem {
@@ -85,6 +89,8 @@ impl ProblemKind {
         Self::MemberUnreachable,
         Self::MemberDead,
         Self::Overloaded,
+        Self::HangingMethod,
+        Self::SupervisorFailed,
         Self::NotReady,
         Self::Other,
     ];
@@ -117,6 +123,8 @@ impl ProblemKind {
             Self::MemberDead => ("member_dead", "a member is dead"),
             Self::Overloaded => ("overloaded", "the node is overloaded"),
             Self::NotReady => ("not_ready", "the program has reported an outage"),
+            Self::SupervisorFailed => ("supervisor_failed", "a supervisor has failed"),
+            Self::HangingMethod => ("hanging_method", "a method hangs"),
             Self::Other => ("other", "the node has a problem"),
         }
     }

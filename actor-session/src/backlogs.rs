@@ -114,6 +114,10 @@ impl Backlogs {
         (returned, resumes)
     }
 
+    pub(crate) fn paused(&self) -> Vec<u64> {
+        self.actors.iter().filter(|(_, backlog)| backlog.is_paused).map(|(instance, _)| *instance).collect()
+    }
+
     /// Returns an actor that is still full, and counts it as paused.
     pub(crate) fn next_to_pause(&mut self) -> Option<u64> {
         loop {

@@ -17,7 +17,7 @@ const TEXT_LENGTH_MAX: usize = 256;
 pub enum Exit {
     /// The actor was asked to stop, or its last reference was dropped.
     Stopped,
-    /// Its supervisor or its node shut it down in order.
+    /// Its supervisor or its node shut it down. The text says so if the node or the runtime has ended without a shutdown.
     Shutdown,
     /// It did not stop in time, and was abandoned.
     Killed,

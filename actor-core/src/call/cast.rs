@@ -41,7 +41,11 @@ use crate::{
 /// exception: **inside a method of an actor it never waits**, because the receiver may itself be waiting for the
 /// sender. A full mailbox accepts such messages beyond its length, up to
 /// [`Settings::mailbox_excess_max`](crate::Settings::mailbox_excess_max) more. Actors that message each other therefore
-/// cannot block each other, and messages from outside wait until the actors have caught up.
+/// cannot block each other, and messages from outside wait until the actors have caught up. The node logs a
+/// mailbox that holds eight times its limit.
+///
+/// The queue for another node takes no such excess. If it is full, the message of a method fails with
+/// [`Overloaded`](SystemError::Overloaded).
 ///
 /// # Cancel safety
 /// If the future is dropped before it completes, the message may not have been sent.
@@ -299,10 +303,14 @@ fn queue<S: ActorSystem>(cell: &ActorCell<S>, message: Box<Job<S>>) -> Result<()
 /// Logs that a message was refused. The result of `send` is often ignored, so the loss would go unnoticed.
 #[cold]
 fn warn_of_refusal(actor: &dyn fmt::Display, error: &SystemError) {
+    let (message, cure) = if in_method() {
+        ("a method's message", "no message waits for room within a method, so await a call instead")
+    } else {
+        ("`send`", "`cast().await` waits for room")
+    };
     tracing::warn!(
         target: "distributed_actor",
-        "`send` to actor {actor} was refused, and further refusals are not logged: {error}; \
-         `cast().await` waits for room"
+        "{message} to actor {actor} was refused, and further refusals are not logged: {error}; {cure}"
     );
 }
 

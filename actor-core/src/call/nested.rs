@@ -2,7 +2,7 @@
 //!
 //! A nested call inherits the method's deadline, which only limits when it may begin. The rest of its own timeout is its
 //! *overtime*, in which the method waits for a call that has begun. After its deadline, a method can make further calls
-//! only if it has something to finish.
+//! only if it has something to finish. Its calls say so, and their methods then have something to finish, too.
 
 use std::time::Duration;
 
@@ -27,10 +27,15 @@ pub(super) fn open(
     if caller.depth() >= limit {
         return Err(SystemError::ChainTooLong { limit });
     }
-    let has_overtime = timeout < own && !caller.is_cancellable() && !ends_at_deadline();
-    let mut header = Header { timeout, deadline: Some(now + timeout), parent: Some(caller), ..Header::default() };
-    if has_overtime {
+    let finishes_work = has_work_to_finish(&caller);
+    let is_cancellable = caller.is_cancellable();
+    let mut header =
+        Header { timeout, deadline: Some(now + timeout), parent: Some(caller), finishes_work, ..Header::default() };
+    if timeout < own {
         header.set_overtime(own - timeout);
+        if is_cancellable || ends_at_deadline() {
+            header.has_overtime = false;
+        }
     }
     Ok(header)
 }

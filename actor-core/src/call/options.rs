@@ -286,7 +286,8 @@ impl CallOptions {
     pub(super) fn reopen_for_stream(&mut self, system: &impl ActorSystem, method: &MethodInfo, header: &mut Header) {
         self.allow_for_stream(system.settings());
         if let Ok(longer) = self.open_elsewhere(system, method) {
-            header.overtime_ms = longer.overtime_ms;
+            header.rest_ms = longer.rest_ms;
+            header.has_overtime = longer.has_overtime;
             header.timeout = longer.timeout;
             header.deadline = longer.deadline;
         }

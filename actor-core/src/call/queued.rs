@@ -85,7 +85,7 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
         self.note_wait();
         let Some(deadline) = self.reply.times.deadline else { return Poll::Pending };
         ready!(self.expiry.poll(&self.actor.system, deadline, cx));
-        if self.reply.times.overtime_ms > 0 && self.actor.lost_runtime().is_none() {
+        if self.reply.times.has_overtime && self.actor.lost_runtime().is_none() {
             return self.begin_overtime(cx);
         }
         let after = self.reply.times.timeout;

@@ -159,7 +159,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// and serves them until they have ended. Its timers and streams go on until then.
     ///
     /// A method that awaits the result keeps its own actor busy. If the queued calls call that actor back, each of them waits until its
-    /// deadline. Await the result in [`Context::pipe`](crate::Context::pipe) instead.
+    /// deadline, and the node logs the first. Await the result in [`Context::pipe`](crate::Context::pipe) instead.
     ///
     /// To drop the queue, call [`Context::stop`](crate::Context::stop) in an `urgent` method, or [`kill`](Self::kill) the actor.
     ///

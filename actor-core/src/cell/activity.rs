@@ -5,7 +5,7 @@
 //! have to run.
 
 use std::{
-    mem::ManuallyDrop,
+    mem::{DropGuard, ManuallyDrop},
     ops::ControlFlow::{self, Break, Continue},
     sync::Arc,
     task::Waker,
@@ -568,7 +568,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Stops the actor in order: refuses further jobs, unless it can get another state, and runs the stop hook first.
     #[inline(never)]
     fn stop_in_order(self: &Arc<Self>, mut state: Box<CellState<S>>, turn: TurnProgress<'_>) -> TurnEnd<S> {
-        if !self.has_on_stop() {
+        if !self.has_on_stop() || self.mailbox.was_killed() {
             self.finish(Some(state), Terminated::Stopped);
             return turn.over();
         }
@@ -581,8 +581,12 @@ impl<S: ActorSystem> ActorCell<S> {
             state.shared().note_exit(asked);
         }
         let cell = self.clone();
+        let mut ending =
+            DropGuard::new((StopHookRun::of(self), state), |(hook, mut state)| hook.run_at_abrupt_end(&mut state));
         turn.waits_for(Box::pin(async move {
-            StopHookRun::of(&cell).run(&mut state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
+            let (hook, state) = &mut *ending;
+            hook.run(state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
+            let (_, state) = DropGuard::dismiss(ending);
             (state, JobEnd::StoppedNow)
         }))
     }

@@ -1,6 +1,7 @@
 //! The cell of an actor in this process: its creation and its end.
 
 use std::{
+    mem::DropGuard,
     num::NonZeroUsize,
     ops::Deref,
     sync::{Arc, OnceLock, Weak, atomic::Ordering::Relaxed},
@@ -12,7 +13,7 @@ use actor_wire::{drop_safely, runtime::EnterGuard};
 use super::{
     ActorType, CellState, Envelope, StateOwner,
     clones::Clones,
-    final_state::{FinalState, KeptId},
+    final_state::{FinalState, HookedState, KeptId},
     input_calls::InputCalls,
     mailbox::Mailbox,
     plain_ends::PlainEnd,
@@ -42,7 +43,7 @@ use crate::{
         inline::may_run_inline, pool::RunOnce, round::is_here,
     },
     streams::is_stream_end,
-    system::{internals, report},
+    system::{HookStage, internals, report},
 };
 
 /// One actor in this process.
@@ -337,6 +338,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Waits for the end of the actor, without keeping it alive.
     pub(crate) fn ended(&self) -> std::pin::Pin<Box<dyn Future<Output = Terminated> + Send + Sync>> {
         let listeners = self.listeners().clone();
+        listeners.watchers.fetch_add(1, Relaxed);
+        let listeners = DropGuard::new(listeners, |listeners| _ = listeners.watchers.fetch_sub(1, Relaxed));
         let me = self.me.clone();
         Box::pin(async move {
             let _wait = record_wait(|| {
@@ -363,7 +366,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Returns the waits, if an actor has waited for this one, or this one for another.
     #[inline]
-    fn known_waits(&self) -> Option<&Arc<Waits>> {
+    pub(super) fn known_waits(&self) -> Option<&Arc<Waits>> {
         self.listeners.get()?.waits.get()
     }
 
@@ -438,8 +441,11 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Ends the actor: fails the waiting jobs, and drops the state. When all that it has owned is gone, gives the id back and
     /// announces the end. If its owner can give the actor another state, only this one ends.
     pub(crate) fn finish(&self, mut state: Option<Box<CellState<S>>>, how: Terminated) {
-        let owes_stop_hook =
-            self.actor_type.stops_always && state.as_ref().is_some_and(|state| !state.shared().has_run_stop_hook());
+        if self.has_on_stop() && how == Terminated::Stopped {
+            self.run_hook_at_abrupt_end(state.as_deref_mut());
+        }
+        let owes_stop_hook = self.actor_type.stop_hook.is_always
+            && state.as_ref().is_some_and(|state| state.shared().hook_stage() < HookStage::Begun);
         if owes_stop_hook && let Some(state) = state.take() {
             return stop_anyway(self.arc(), state, how);
         }
@@ -533,7 +539,9 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Returns `true` if dropping the state runs user code, or may end other actors.
     fn is_work_to_drop(&self, state: &CellState<S>) -> bool {
-        self.actor_type.needs_drop || state.actor.shared().get().is_some_and(|shared| shared.has_children())
+        self.actor_type.needs_drop
+            || self.has_on_stop()
+            || state.actor.shared().get().is_some_and(|shared| shared.has_children())
     }
 
     /// Gives the actor another state, which begins with `job`, or with what waits in the mailbox.
@@ -557,6 +565,7 @@ impl<S: ActorSystem> ActorCell<S> {
         self.mailbox.revive();
         if let Some(listeners) = self.listeners.get() {
             listeners.forget_kills_if(|| true);
+            listeners.has_cut_method.store(false, Relaxed);
         }
     }
 
@@ -611,16 +620,15 @@ impl<S: ActorSystem> ActorCell<S> {
             KeptId::ForDrop(PlainEnd::begin(self.me.clone()))
         };
         if self.has_on_stop() {
-            let hook = StopHookRun::of(self);
-            let mut final_state =
-                DropInLoop(Some(FinalState { state: Some(state), core: Some(self.shared_core()), counted, id }));
+            let final_state = FinalState { state: Some(state), core: Some(self.shared_core()), counted, id };
+            let mut ending = DropInLoop(Some(HookedState { hook: StopHookRun::of(self), final_state }));
             // The thread of a dispatcher ends with its last handle, which may be that of this cell.
             let dispatcher = self.dispatcher().cloned();
             let stopped = async move {
-                if let Some(FinalState { state: Some(state), .. }) = &mut final_state.0 {
+                if let Some(HookedState { hook, final_state: FinalState { state: Some(state), .. } }) = &mut ending.0 {
                     hook.run(state, &|_| false).await;
                 }
-                drop(final_state);
+                drop(ending);
                 drop(dispatcher);
             };
             return self.run_task(Box::pin(stopped));

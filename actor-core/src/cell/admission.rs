@@ -323,7 +323,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// of tasks must not decide whether its method's request is finished.
     #[inline]
     pub(crate) fn accept_if_free(&self, method: &'static MethodInfo, header: &mut Header) {
-        if header.overtime_ms > 0 && !header.may_begin_late {
+        if header.has_overtime && !header.may_begin_late {
             header.may_begin_late = !self.has_condition(Some(method)) && self.is_free();
         }
     }
@@ -409,13 +409,13 @@ impl<S: ActorSystem> ActorCell<S> {
         {
             *mode = RunMode::Inline;
         }
-        self.pushed(pushed)
+        self.pushed(pushed, full)
     }
 
     /// Queues a job regardless of the mailbox's capacity. The actor itself has requested each of these jobs, which
     /// limits their number.
     pub(crate) fn notify(&self, job: Box<Job<S>>) {
-        if let Err(refused) = self.pushed(self.mailbox.push(job.into(), usize::MAX, None, descends)) {
+        if let Err(refused) = self.pushed(self.mailbox.push(job.into(), usize::MAX, None, descends), WhenFull::Ignore) {
             refused.fail();
         }
     }
@@ -431,9 +431,17 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    /// Queues the message of a method at a mailbox that is far beyond its limit.
+    #[cold]
+    fn exceed(&self, job: Envelope<S>) -> Enqueued<S> {
+        self.note_excess(&job);
+        let pushed = self.mailbox.push(job, self.system.settings().mailbox_excess_max, None, descends);
+        self.pushed(pushed, WhenFull::Fail)
+    }
+
     /// Applies the actor's policy to a job that found the mailbox full.
     #[cold]
-    fn overflowed(&self, mut job: Envelope<S>) -> Enqueued<S> {
+    fn overflowed(&self, mut job: Envelope<S>, when_full: WhenFull) -> Enqueued<S> {
         let full = || SystemError::Overloaded {
             what: format!("the mailbox of actor {} is full ({MAILBOX_LIMIT})", self.id).into(),
         };
@@ -458,9 +466,13 @@ impl<S: ActorSystem> ActorCell<S> {
                     self.note_overflow(&oldest);
                     self.refuse(oldest, full());
                 }
+                // Any other sender waits for room.
+                if when_full != WhenFull::Wait {
+                    self.note_excess(&job);
+                }
                 match self.mailbox.push(job, usize::MAX, None, descends) {
                     Pushed::Full(job) => Err(job.refused(full())),
-                    pushed => self.pushed(pushed),
+                    pushed => self.pushed(pushed, when_full),
                 }
             }
             (Some(OverflowAction::DropNewest), job) => {
@@ -486,7 +498,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Acts on the mailbox's answer to a push: starts the job, makes sure that a queued one will run, or refuses it.
     #[inline]
-    fn pushed(&self, pushed: Pushed<Box<CellState<S>>, Envelope<S>>) -> Enqueued<S> {
+    fn pushed(&self, pushed: Pushed<Box<CellState<S>>, Envelope<S>>, full: WhenFull) -> Enqueued<S> {
         match pushed {
             Pushed::Start(state, job, mode) => {
                 start(self, state, job, mode);
@@ -508,7 +520,8 @@ impl<S: ActorSystem> ActorCell<S> {
                 }
                 Ok(Some(Ticket { number: ticket, has_room, redirected: None }))
             }
-            Pushed::Full(job) => self.overflowed(job),
+            Pushed::Full(job) if full == WhenFull::Exceed && !self.has_overflow_policy() => self.exceed(job),
+            Pushed::Full(job) => self.overflowed(job, full),
             Pushed::Deadlock(job) => {
                 let error = deadlock(job.parent(), job.method(), self);
                 Err(job.refused(error))
@@ -532,19 +545,24 @@ impl<S: ActorSystem> ActorCell<S> {
         match full {
             WhenFull::Ignore => usize::MAX,
             // An overflow policy has to see each job that finds the mailbox full.
-            _ if self.rare.as_ref().is_some_and(|rare| rare.options.overflow.is_some()) => self.free_places(),
+            _ if self.has_overflow_policy() => self.free_places(),
             WhenFull::Wait => usize::MAX,
             WhenFull::Fail if self.rare.as_ref().is_some_and(|rare| rare.options.mailbox_length_max.is_some()) => {
                 self.free_places()
             }
             WhenFull::Fail => 0,
-            WhenFull::Exceed => self.system.settings().mailbox_excess_max,
+            WhenFull::Exceed => self.unnoted_excess(),
         }
+    }
+
+    #[inline]
+    pub(super) fn has_overflow_policy(&self) -> bool {
+        self.rare.as_ref().is_some_and(|rare| rare.options.overflow.is_some())
     }
 
     /// Returns how many queued jobs do not count towards a short mailbox, because workers are free for them.
     #[inline(never)]
-    fn free_places(&self) -> usize {
+    pub(super) fn free_places(&self) -> usize {
         self.owner_of_jobs().map_or(0, |owner| owner.free_places(self))
     }
 }

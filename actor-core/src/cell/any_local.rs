@@ -167,8 +167,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     pub async fn room(&self) {
         let cell = &*self.0;
         // A policy has to see the message that finds the mailbox full.
-        let has_policy = cell.rare.as_ref().is_some_and(|rare| rare.options.overflow.is_some());
-        if cell.mailbox.waiting() < cell.mailbox.room().saturating_add(usize::from(has_policy)) {
+        if cell.mailbox.waiting() < cell.mailbox.room().saturating_add(usize::from(cell.has_overflow_policy())) {
             return;
         }
         // Queue an empty job in place of the next message. Once that job is within the capacity, there is room.

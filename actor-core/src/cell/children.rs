@@ -313,14 +313,17 @@ fn is_called_by<S: ActorSystem>(cell: &ActorCell<S>, actors: &Reach) -> bool {
 }
 
 impl<S: ActorSystem> CellCore<S> {
-    /// Makes the children in this context known, so that a shutdown finds them while the actor's state is in use.
-    pub(crate) fn show_children(&self, context: &Arc<SharedContext<S>>) {
+    /// Makes this context known, so that a shutdown finds its children and its main work while the actor's state is in use.
+    pub(crate) fn show_context(&self, context: &Arc<SharedContext<S>>) {
         self.listeners().link_state().context = Arc::downgrade(context);
+    }
+
+    pub(super) fn shown_context(&self) -> Option<Arc<SharedContext<S>>> {
+        self.listeners.get()?.link_state().context.upgrade()
     }
 
     /// Returns the children of the actor's present state.
     pub(crate) fn children(&self) -> Vec<AnyLocal<S>> {
-        let context = self.listeners.get().and_then(|listeners| listeners.link_state().context.upgrade());
-        context.map(|context| lock(&context.children).clone()).unwrap_or_default()
+        self.shown_context().map(|context| lock(&context.children).clone()).unwrap_or_default()
     }
 }

@@ -2,10 +2,10 @@
 
 use std::{
     any::Any,
-    future::{pending, poll_fn},
+    future::poll_fn,
     marker::PhantomData,
     sync::Arc,
-    task::Poll,
+    task::{Context, Poll},
 };
 
 use actor_wire::drop_safely;
@@ -19,7 +19,7 @@ use crate::{
     context::{
         frame::{MethodFrame, within},
         header::Header,
-        method_ending::{MethodEnding, RemoteCaller},
+        method_ending::{Caller, DelegatedReply, MethodEnding, ReplyLimit},
     },
     system::{any_result::ResultSlot, delegated::ReplySource, spans::JobSpans},
 };
@@ -86,8 +86,8 @@ async fn reply_to<M: Method<A>, A: ?Sized + Callable>(
     let scope = CallScope::current();
     // The actor does not wait, so the other actor may call it without a deadlock.
     waiting.scope = if is_stored { scope.clone() } else { scope.as_ref().map(CallScope::beside) };
-    let limit = waiting.limit(is_cancellable);
-    let mut rest: BoxFuture<'static, ()> = Box::pin(async move { waiting.finish(reply, limit, send).await });
+    waiting.is_cancellable = is_cancellable;
+    let mut rest: BoxFuture<'static, ()> = Box::pin(async move { waiting.finish(reply, send).await });
     if is_stored {
         return rest.await;
     }
@@ -108,7 +108,9 @@ pub(super) struct DelegatedCall {
     once: Option<Arc<OnceReply>>,
     /// Cancelled when the caller gives up.
     cancel: Option<CancelToken>,
-    has_remote_caller: bool,
+    caller: Caller,
+    /// `true` if the reply ends with its caller, whatever the method does.
+    is_cancellable: bool,
     times: Header,
     span_of_caller: Option<Span>,
     /// Set once the method has returned. They keep the call's span open until the reply.
@@ -124,14 +126,15 @@ impl DelegatedCall {
         let once = call.and_then(|call| call.once.clone());
         let times = call.map(|call| call.header.times()).unwrap_or_default();
         let span_of_caller = call.and_then(|call| call.span.as_deref()).cloned();
-        let has_remote_caller = call.is_some_and(|call| call.has_remote_caller);
+        let caller = call.map_or(Caller::Nobody, CallParts::caller);
         Self {
             method,
             scope: None,
             answer,
             once,
             cancel,
-            has_remote_caller,
+            caller,
+            is_cancellable: false,
             times,
             span_of_caller,
             spans: None,
@@ -139,37 +142,38 @@ impl DelegatedCall {
         }
     }
 
-    /// Returns a future that completes when the reply has to be dropped, unless that is never so.
-    fn limit(&self, is_cancellable: bool) -> Option<BoxFuture<'static, ()>> {
-        let cancel = self.cancel.clone()?;
-        let scope = self.scope.as_ref()?;
-        match scope.0.ending {
-            MethodEnding::Complete => None,
-            MethodEnding::Default if !is_cancellable && !self.has_remote_caller => None,
-            MethodEnding::Default if !is_cancellable => {
-                scope.limit_reply(self.method, RemoteCaller { cancel, waits_until: self.times.reply_deadline() })
-            }
-            MethodEnding::Default | MethodEnding::Cancellable => {
-                Some(Box::pin(async move { cancel.unless_cancelled(Box::pin(pending())).await }))
-            }
+    /// Returns `true` if the reply has to be dropped. Otherwise the task is woken when it may have to be.
+    fn poll_limit(&self, limit: &mut Option<Box<dyn ReplyLimit>>, cx: &mut Context<'_>) -> bool {
+        let Some(scope) = &self.scope else { return false };
+        let ending = scope.0.ending;
+        let has_caller_left = || self.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker()));
+        let ends_with_caller =
+            ending == MethodEnding::Cancellable || (ending == MethodEnding::Default && self.is_cancellable);
+        if ends_with_caller && has_caller_left() {
+            return true;
         }
+        // A reply that is stored is a part of its method, which is watched itself.
+        if limit.is_none() && self.once.is_none() && (self.caller != Caller::Local || has_caller_left()) {
+            let Self { method, caller, .. } = *self;
+            let cancel = self.cancel.clone();
+            *limit = scope.limit_reply(DelegatedReply { method, ending, caller, cancel, times: self.times.clone() });
+        }
+        limit.as_mut().is_some_and(|limit| limit.poll(cx).is_ready())
     }
 
-    /// Awaits the delegated reply, and passes it to `done`. Fails the call if the reply fails or panics, or at the `limit`.
-    async fn finish<T>(
-        mut self,
-        mut reply: BoxFuture<'static, Result<T, SystemError>>,
-        mut limit: Option<BoxFuture<'static, ()>>,
-        done: impl FnOnce(T),
-    ) {
+    /// Awaits the delegated reply, and passes it to `done`. Fails the call if the reply fails, panics or hangs.
+    async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
         // `reply` is polled as a part of the call, which passes its deadline, trace and metadata on.
         let frame = MethodFrame::from(self.scope.clone());
         let this = &self;
         let mut pending = reply.as_mut();
+        let mut limit = None;
         let result = poll_fn(move |cx| {
-            if limit.as_mut().is_some_and(|limit| limit.as_mut().poll(cx).is_ready()) {
+            if this.poll_limit(&mut limit, cx) {
                 return Poll::Ready(Err(this.times.given_up(Outcome::Unknown)));
             }
+            let of_reply = limit.as_ref().and_then(|limit| limit.reply_waker(cx.waker()));
+            let cx = &mut Context::from_waker(of_reply.as_ref().unwrap_or(cx.waker()));
             let mut polled = Poll::Pending;
             match frame.catch(None, || this.in_spans(&mut || polled = pending.as_mut().poll(cx))) {
                 Ok(()) => polled,

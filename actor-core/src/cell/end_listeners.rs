@@ -2,7 +2,10 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, Weak, atomic::AtomicBool},
+    sync::{
+        Arc, Mutex, MutexGuard, OnceLock, Weak,
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+    },
     task::{Poll, Waker},
 };
 
@@ -45,6 +48,14 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) is_starting_singleton: AtomicBool,
     /// `true` once a refused message was logged.
     pub(crate) has_refused: AtomicBool,
+    /// `true` while the system knows that the mailbox is far beyond its limit.
+    pub(crate) is_flooded: AtomicBool,
+    /// `true` if a method of the present state was ended at an await, or has panicked.
+    pub(crate) has_cut_method: AtomicBool,
+    /// `true` for the front of a pool, and for a supervisor. The actors that they stop report their own hooks.
+    pub(crate) hook_only_stops_others: AtomicBool,
+    /// How many futures wait for `terminated`.
+    pub(crate) watchers: AtomicUsize,
     /// The replies that the actor has delegated, if its system has no pool.
     pub(crate) delegations: OnceLock<Box<Delegations>>,
     pub(crate) overload: OnceLock<Box<Mutex<Overload>>>,
@@ -61,7 +72,7 @@ pub(crate) struct LinkState<S: ActorSystem> {
     /// `true` while the start hook of that state runs, if the actor may be restarted.
     pub(crate) is_starting: bool,
     pub(crate) links: LinkTable<S>,
-    /// The shared part of the context, if that has children.
+    /// The shared part of the context, if that has children or main work.
     pub(crate) context: Weak<SharedContext<S>>,
 }
 
@@ -127,6 +138,10 @@ impl<S: ActorSystem> EndListeners<S> {
 
     pub(crate) fn waits(&self) -> Arc<Waits> {
         self.waits.get_or_init(Arc::default).clone()
+    }
+
+    pub(crate) fn is_watched(&self) -> bool {
+        self.watchers.load(Relaxed) > 0 || self.link_state().links.entries.values().any(|entry| entry.kind.linked)
     }
 
     /// Removes and returns the links of a state that has ended. `for_ever` is set if it was the last one.
@@ -261,6 +276,10 @@ impl<S: ActorSystem> Default for EndListeners<S> {
             awaits_children: AtomicBool::new(false),
             returning_root: OnceLock::new(),
             has_refused: AtomicBool::new(false),
+            is_flooded: AtomicBool::new(false),
+            has_cut_method: AtomicBool::new(false),
+            hook_only_stops_others: AtomicBool::new(false),
+            watchers: AtomicUsize::new(0),
             is_leaving: AtomicBool::new(false),
             is_starting_singleton: AtomicBool::new(false),
             overload: OnceLock::new(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{CellCore, CellState, plain_ends::PlainEnd, resigned::resign};
+use super::{CellCore, CellState, plain_ends::PlainEnd, resigned::resign, stop_hook::StopHookRun};
 use crate::{ActorSystem, Ending, Terminated, cell::link_kind::ActorEnd};
 
 /// The rest of an actor without references. Dropping it completes the actor's end.
@@ -12,6 +12,20 @@ pub(super) struct FinalState<S: ActorSystem> {
     pub(super) core: Option<CellCore<S>>,
     pub(super) counted: Option<Arc<Ending>>,
     pub(super) id: KeptId<S>,
+}
+
+/// A [`FinalState`] whose stop hook has to run first, even if the runtime drops the task for that.
+pub(super) struct HookedState<S: ActorSystem> {
+    pub(super) hook: StopHookRun<S>,
+    pub(super) final_state: FinalState<S>,
+}
+
+impl<S: ActorSystem> Drop for HookedState<S> {
+    fn drop(&mut self) {
+        if let Some(state) = &mut self.final_state.state {
+            self.hook.run_at_abrupt_end(state);
+        }
+    }
 }
 
 /// Says whether an actor without references has still to give its id back.

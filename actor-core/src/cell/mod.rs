@@ -21,14 +21,14 @@
 //! | a running method, and what it passes on to its own calls | `running_job.rs`, `pending_job.rs`, `named.rs` |
 //! | where a result goes | `result_to.rs`, `reply_cell.rs`, `pending_reply.rs`, `peer_answer.rs`, `delegating.rs` |
 //! | the results of calls that take effect once | `once.rs`, `recorder.rs` |
-//! | the time of nested calls, and methods whose callers have left | `overtime.rs`, `abandoned.rs` |
+//! | the time of nested calls, and methods that hang | `overtime.rs`, `hanging.rs` |
 //! | which calls an overloaded actor refuses, and how that is logged | `overload/` |
 //! | the calls of a cloned server, each of which has at most one task | `cloned_call.rs`, `clones.rs` |
 //!
 //! # The end of an actor
 //! | topic | files |
 //! |---|---|
-//! | requests to stop, and the method under `#[on_stop]` | `stopping.rs`, `stop_hook.rs`, `end_errors.rs` |
+//! | requests to stop, and the method under `#[on_stop]` | `stopping.rs`, `stop_hook.rs`, `abrupt_end.rs`, `end_errors.rs` |
 //! | what an end waits for, and how a shutdown waits for an end | `remains.rs`, `final_state.rs`, `plain_ends.rs`, `resigned.rs` |
 //! | the count of the program's references | `references.rs`, `counted.rs` |
 //! | which children and supervision trees end with an actor | `children.rs`, `released.rs`, `ties.rs` |
@@ -37,7 +37,7 @@
 //! | actors that go on after a panic | `panics.rs` |
 //! | the memory of ended actors, for the next ones | `spare.rs` |
 
-pub(crate) mod abandoned;
+mod abrupt_end;
 pub(crate) mod access;
 pub(crate) mod activity;
 mod actor_cell;
@@ -57,6 +57,7 @@ pub(crate) mod end_listeners;
 pub(crate) mod enqueue;
 pub(crate) mod execute;
 mod final_state;
+mod hanging;
 pub(crate) mod implementation;
 pub(crate) mod input_calls;
 pub(crate) mod interleaving;

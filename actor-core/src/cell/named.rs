@@ -5,10 +5,10 @@ use std::sync::{Arc, Weak, atomic::Ordering::Relaxed};
 use super::{ActorCell, CellCore, Counted};
 use crate::{
     ActorSystem, BoxFuture, MethodInfo, SystemError,
-    cell::abandoned::limit_reply,
+    cell::hanging::ReplyWatch,
     context::{
         frame::{MethodFrame, MethodKind, OpensScope},
-        method_ending::{MethodEnding, RemoteCaller},
+        method_ending::{DelegatedReply, MethodEnding, ReplyLimit},
         scope::Named,
         waits::Waits,
     },
@@ -75,8 +75,8 @@ impl<S: ActorSystem> Named for ActorCell<S> {
         run_delegated(self, self.me.upgrade(), rest);
     }
 
-    fn limit_reply(&self, method: &'static MethodInfo, caller: RemoteCaller) -> BoxFuture<'static, ()> {
-        limit_reply(self.system.unguarded(), method, caller)
+    fn limit_reply(&self, reply: DelegatedReply) -> Option<Box<dyn ReplyLimit>> {
+        Some(ReplyWatch::boxed(self, reply))
     }
 
     fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
@@ -122,8 +122,8 @@ impl<S: ActorSystem> Named for WeakNamed<S> {
         run_delegated(&self.core, kept, rest);
     }
 
-    fn limit_reply(&self, method: &'static MethodInfo, caller: RemoteCaller) -> BoxFuture<'static, ()> {
-        limit_reply(self.core.system.unguarded(), method, caller)
+    fn limit_reply(&self, reply: DelegatedReply) -> Option<Box<dyn ReplyLimit>> {
+        Some(ReplyWatch::boxed(&self.core, reply))
     }
 
     fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {

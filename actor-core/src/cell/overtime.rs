@@ -27,7 +27,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns a watch for a call that is about to be queued, if it needs one.
     #[inline]
     pub(crate) fn deadline_watch(&self, call: &mut CallParts) -> Option<Arc<DeadlineWatch<S>>> {
-        if call.header.overtime_ms == 0 { None } else { self.watch_nested(call) }
+        if call.header.has_overtime { self.watch_nested(call) } else { None }
     }
 
     #[inline(never)]

@@ -11,7 +11,7 @@ use actor_wire::Instant;
 use super::reply_cell::ReplyReceiver;
 use crate::{
     CancelToken, OnceReply,
-    context::header::Header,
+    context::{header::Header, method_ending::Caller},
     scheduler::tick::Listed,
     system::spans::{span_of_caller, span_of_sender},
 };
@@ -90,6 +90,17 @@ impl CallParts {
         let span = span_of_sender();
         let is_bare = header.deadline.is_none() && header.rare.is_none() && header.parent.is_none() && span.is_none();
         if is_bare { None } else { Some(Box::new(Self { header, span, ..Self::default() })) }
+    }
+
+    #[inline]
+    pub(crate) fn caller(&self) -> Caller {
+        if self.is_local {
+            Caller::Local
+        } else if self.has_remote_caller && self.once.is_none() {
+            Caller::Remote
+        } else {
+            Caller::Nobody
+        }
     }
 
     /// Returns when the call was queued, if its header does not tell.

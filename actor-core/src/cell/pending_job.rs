@@ -14,10 +14,14 @@ use super::{
 use crate::{
     ActorSystem, CancelToken, Measured, Outcome,
     cell::{
-        abandoned::{CallerWatch, IfHanging},
+        hanging::{HangWatch, IfHanging, WatchedCall},
+        parts::CallParts,
         result_to::Delivering,
     },
-    context::{frame::MethodKind, method_ending::MethodEnding},
+    context::{
+        frame::MethodKind,
+        method_ending::{Caller, MethodEnding},
+    },
     scheduler::next_task::begin_long_method,
 };
 
@@ -27,7 +31,7 @@ pub(super) struct PendingJob<S: ActorSystem> {
     pub(super) job: RunningJob,
     /// `None` once the job only has to be [ended](RunningJob::end).
     future: Option<Delivering<S>>,
-    watch: CallerWatch,
+    watch: HangWatch,
     /// Set if this run is measured for the estimate of its method, so that each of its polls is timed.
     measured: Option<Measured>,
 }
@@ -40,7 +44,7 @@ impl<S: ActorSystem> PendingJob<S> {
             // A hook has no estimate, and so never proves short.
             None => Some(Measured::Always),
         };
-        Self { cell, job, future: Some(future), watch: CallerWatch::default(), measured }
+        Self { cell, job, future: Some(future), watch: HangWatch::default(), measured }
     }
 
     /// Has `task` woken if the job is interrupted. The method has just had its first poll, with the same waker.
@@ -93,8 +97,13 @@ impl<S: ActorSystem> PendingJob<S> {
         let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
         let may_be_cut =
             watch.expiry.has_timer() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
+        let task = cx.waker();
+        let of_method = watch.method_waker(task);
         let _running = cell.note_on_worker(job.frame.method);
-        let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| interruption(cell, job, watch, cx);
+        let cut = |job: &RunningJob, _: &mut TaskContext<'_>| {
+            interruption(cell, job, watch, &mut TaskContext::from_waker(task))
+        };
+        let cx = &mut TaskContext::from_waker(of_method.as_ref().unwrap_or(task));
         job.poll(&cell.system, Some(&**cell), future, may_be_cut, cut, cx)
     }
 
@@ -118,30 +127,41 @@ impl<S: ActorSystem> Drop for PendingJob<S> {
 fn interruption<S: ActorSystem>(
     cell: &ActorCell<S>,
     job: &RunningJob,
-    watch: &mut CallerWatch,
+    watch: &mut HangWatch,
     cx: &mut TaskContext<'_>,
 ) -> Option<Interruption> {
     // For methods that run side by side, their set or their server's front checks this once.
     if job.frame.kind != MethodKind::Shared && !job.frame.is_on_clone && cell.mailbox.poll_stop_now(cx.waker()) {
         return Some(Interruption::StoppedNow);
     }
-    let call = job.call.as_ref()?;
     let method = job.frame.method?;
-    match cell.ending_of(method) {
-        MethodEnding::Complete => return None,
-        // The choice of an actor or a node is about the delegated reply.
-        MethodEnding::Cancellable if method.is_delegating() && !method.is_cancellable() => return None,
-        MethodEnding::Cancellable => return Interruption::of_caller(call, &mut watch.expiry, &cell.system, cx),
-        MethodEnding::Default => {}
+    let call = job.call.as_deref();
+    let ending = cell.ending_of(method);
+    // The choice of an actor or a node is about the delegated reply.
+    if ending == MethodEnding::Cancellable
+        && (method.is_cancellable() || !method.is_delegating())
+        && let Some(call) = call
+    {
+        let interruption = Interruption::of_caller(call, &mut watch.expiry, &cell.system, cx);
+        if interruption.is_some() || call.header.deadline.is_some() {
+            return interruption;
+        }
     }
-    if !call.has_remote_caller {
+    let caller = call.map_or(Caller::Nobody, CallParts::caller);
+    if caller == Caller::Local && !call?.answer.as_ref()?.poll_given_up(cx.waker()) {
         return None;
     }
-    let cancel = call.cancel.as_ref()?;
-    if watch.poll_caller(cancel, call.header.reply_deadline(), method, &cell.system, cx).is_pending() {
+    let watched = WatchedCall {
+        actor: cell,
+        cell: &cell.me,
+        method,
+        caller,
+        cancel: call.and_then(|call| call.cancel.as_ref()),
+        times: call.map(|call| &call.header),
+        if_hanging: IfHanging::of_method(method, ending, caller),
+    };
+    if watch.poll(&watched, cx).is_pending() {
         return None;
     }
-    let if_hanging = if method.is_exclusive() { IfHanging::Warn } else { IfHanging::Drop };
-    let is_over = watch.poll_limit(cancel, method, if_hanging, &cell.system, cx).is_ready();
-    if is_over { Some(Interruption::GivenUp(call.header.given_up(Outcome::Unknown))) } else { None }
+    Some(Interruption::GivenUp(call?.header.given_up(Outcome::Unknown)))
 }

@@ -24,6 +24,10 @@ pub(crate) trait ReplyReceiver: Send + Sync {
     fn refuse(&self, _: SystemError) -> bool {
         false
     }
+    /// Returns `true` if a local caller has given up. Otherwise `method` is woken when it does.
+    fn poll_given_up(&self, _method: &Waker) -> bool {
+        false
+    }
     /// Keeps the result back until [`release`](Self::release). A later failure replaces it. Called when the job runs.
     /// An entity uses this to reply only after its change is saved.
     #[cfg(feature = "entities")]
@@ -51,6 +55,8 @@ struct ReplyState<V, E, F> {
     /// `true` if the job has failed while its result was kept back.
     has_failed_late: bool,
     caller: Option<Waker>,
+    /// Wakes the pending method when the caller gives up. Only then does the method need a timer.
+    method: Option<Waker>,
     /// `false` for a caller in `block_on`, such as `main`.
     is_caller_task: bool,
     result: Option<Result<V, CallError<E, F>>>,
@@ -95,6 +101,7 @@ impl<V, E, F> ReplyCell<V, E, F> {
             has_failed_late: false,
             is_caller_task: caller.is_none() || try_id().is_some(),
             caller,
+            method: None,
             result: None,
             count_late: None,
         };
@@ -156,6 +163,9 @@ impl<V, E, F> ReplyCell<V, E, F> {
             ReplyStage::Queued => Waited::NeverBegan,
             ReplyStage::Running | ReplyStage::Held => {
                 state.count_late = late();
+                let method = state.method.take();
+                drop(state);
+                wake(method);
                 Waited::Running
             }
             ReplyStage::Done | ReplyStage::Over => result.map_or(Waited::Running, Waited::Done),
@@ -207,6 +217,16 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
             self.fill(Err(CallError::System(error.into())));
         }
         is_refused
+    }
+
+    #[inline]
+    fn poll_given_up(&self, method: &Waker) -> bool {
+        let mut state = lock(&self.state);
+        if state.stage == ReplyStage::Over {
+            return true;
+        }
+        store_waker(&mut state.method, method);
+        false
     }
 
     #[cfg(feature = "entities")]

@@ -5,6 +5,7 @@
 
 use std::{
     pin::Pin,
+    sync::atomic::Ordering::Relaxed,
     task::{Context as TaskContext, Poll},
     time::Duration,
 };
@@ -338,6 +339,9 @@ impl RunningJob {
         if matches!(end, JobEnd::Panicked) {
             // The caller may learn of the panic before the state is dropped. If it is an input, it must take no further item.
             cell.mailbox.stop_input();
+        }
+        if !matches!(end, JobEnd::Done) {
+            cell.listeners().has_cut_method.store(true, Relaxed);
         }
         self.close(cell);
         (error, end)

@@ -7,6 +7,7 @@ use std::{
     any::{Any, TypeId},
     sync::{Arc, OnceLock},
     task::Context,
+    time::Duration,
 };
 
 use actor_wire::drop_safely;
@@ -21,7 +22,7 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, CallScope, Ending, ExitReason, MethodInfo, Presence, Terminated,
     context::{frame::PanicText, waits::Waits},
-    system::{AnyEntry, SharedContext, any_result::BegunMethod},
+    system::{AnyEntry, SharedContext, StopHookForm, any_result::BegunMethod},
 };
 
 /// The clone of a server for one call, or the text of a panic in `Clone`.
@@ -102,8 +103,8 @@ pub(crate) struct ActorType<S: ActorSystem> {
     /// Begins the next message, which calls an `async fn`. `None` if the actor has no such method.
     pub(crate) begin_message: Option<BeginMessage<S>>,
     pub(crate) on_stop: Option<StopHook<S>>,
-    /// `true` under `#[on_stop(always)]`.
-    pub(crate) stops_always: bool,
+    pub(crate) stop_hook: StopHookForm,
+    pub(crate) has_on_start: bool,
     /// What the actor has chosen for methods whose callers give up: see [`Settings::completes`](crate::Settings::completes).
     pub(crate) completes: Option<bool>,
     pub(crate) has_conditions: bool,
@@ -223,6 +224,11 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
 
     /// Returns the key of an entity.
     fn key(&self) -> Option<Arc<str>> {
+        None
+    }
+
+    /// Returns after how long without a call an entity is unloaded.
+    fn idle_time(&self) -> Option<Duration> {
         None
     }
 

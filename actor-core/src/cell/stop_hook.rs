@@ -16,6 +16,7 @@ use crate::{
     ActorSystem, BoxFuture, CallScope, Exit, ExitReason, Settings, Terminated, catch_panic,
     context::frame::{MethodFrame, within},
     scheduler::{deadline::within_limit, next_task::begin_long_method},
+    system::HookStage,
 };
 
 /// Returns the setting by which the program can give hooks more time.
@@ -45,23 +46,43 @@ impl<S: ActorSystem> StopHookRun<S> {
         Self { actor: Arc::new(WeakNamed::of(cell)), actor_type: cell.actor_type, limit, _long: long }
     }
 
-    /// Runs the hook until `given_up` returns `true`. An actor that could not start skips the hook, unless its type has
-    /// `stops_always`.
-    pub(crate) async fn run(self, state: &mut CellState<S>, given_up: &(dyn Fn(&Waker) -> bool + Sync)) {
-        let actor = &self.actor.core;
-        let actor_type = self.actor_type;
+    /// Runs the hook until `given_up` returns `true`. An actor that could not start skips the hook, unless that is under
+    /// `#[on_stop(always)]`.
+    pub(crate) async fn run(&self, state: &mut CellState<S>, given_up: &(dyn Fn(&Waker) -> bool + Sync)) {
         let reason = state.exit_reason().unwrap_or_else(|| ExitReason::new(Exit::Stopped, "it was stopped"));
-        // A hook under `#[on_stop(always)]` gets its first poll even if the actor was killed.
-        let mut has_to_begin = actor_type.stops_always;
-        if has_to_begin {
-            // Mark the hook as run. Otherwise `finish` would run it again, through `stop_anyway`.
-            state.shared().stop_hook.get_or_init(|| ());
+        self.run_for(&reason, state, given_up).await;
+    }
+
+    /// Runs a hook that needs no task, if the actor ends without a shutdown, and with its state intact. Logs any other hook.
+    pub(crate) fn run_at_abrupt_end(&self, state: &mut CellState<S>) {
+        let actor = &self.actor.core;
+        let form = self.actor_type.stop_hook;
+        let stage = state.shared().hook_stage();
+        let own_reason = state.exit_reason();
+        let has_started = stage > HookStage::Unstarted || !self.actor_type.has_on_start;
+        let has_panicked = own_reason.as_ref().is_some_and(|reason| reason.exit() == Exit::Panicked);
+        if stage == HookStage::Over || (!form.is_always && (!has_started || has_panicked)) {
+            return;
         }
-        let Some(on_stop) = actor_type.on_stop else { return };
+        let Some(reason) = actor.abrupt_end() else { return };
+        if stage < HookStage::Begun && (form.is_always || (!form.is_async && !actor.has_cut_method())) {
+            now_or_never(self.run_for(own_reason.as_ref().unwrap_or(&reason), state, &|_| form.is_async));
+        }
+        if state.shared().hook_stage() < HookStage::Over {
+            actor.warn_of_skipped_hook((self.actor_type.name)(), &reason);
+        }
+    }
+
+    async fn run_for(&self, reason: &ExitReason, state: &mut CellState<S>, given_up: &(dyn Fn(&Waker) -> bool + Sync)) {
+        let actor = &self.actor.core;
+        let Some(on_stop) = self.actor_type.on_stop else { return };
+        // A hook under `#[on_stop(always)]` gets its first poll even if the actor was killed.
+        let mut has_to_begin = self.actor_type.stop_hook.is_always;
         if !has_to_begin && reason.exit() == Exit::StartFailed {
             return;
         }
-        let mut hook = on_stop(&mut *state.actor, &reason);
+        let shared = state.actor.shared().get_or_init(Arc::default).clone();
+        let mut hook = on_stop(&mut *state.actor, reason);
         let mut frame = MethodFrame::from(Some(self.scope()));
         let guarded = poll_fn(|cx| {
             let is_given_up = given_up(cx.waker());
@@ -69,12 +90,17 @@ impl<S: ActorSystem> StopHookRun<S> {
             let mut polled = Poll::Ready(());
             if mem::take(&mut has_to_begin) || !is_given_up {
                 let _hook = begin_long_method();
+                shared.set_hook_stage(HookStage::Begun);
                 drop(within(&mut frame, || catch_panic(|| polled = hook.as_mut().poll(cx))));
+                if polled.is_ready() {
+                    shared.set_hook_stage(HookStage::Over);
+                }
             }
             if is_given_up { Poll::Ready(()) } else { polled }
         });
         let limit = self.limit;
         if within_limit(&actor.system, limit, guarded).await.is_none() {
+            shared.set_hook_stage(HookStage::Over);
             tracing::warn!(
                 target: "distributed_actor",
                 "the method of actor {} under `#[on_stop]` was cut short after {limit:?} (see `{}`)",
@@ -93,6 +119,24 @@ impl<S: ActorSystem> StopHookRun<S> {
             CallScope::of_childs_stop_hook(actor.core.system.mint_call_id(), actor)
         } else {
             CallScope::of_stop_hook(actor)
+        }
+    }
+}
+
+impl<S: ActorSystem> ActorCell<S> {
+    /// [Runs or logs](StopHookRun::run_at_abrupt_end) the hook of a state that ends. Without a state, that was dropped with its method.
+    #[cold]
+    pub(crate) fn run_hook_at_abrupt_end(&self, state: Option<&mut CellState<S>>) {
+        match state {
+            Some(state) if state.shared().hook_stage() < HookStage::Over => {
+                StopHookRun::of(self).run_at_abrupt_end(state)
+            }
+            None if self.has_cut_method()
+                && let Some(reason) = self.abrupt_end() =>
+            {
+                self.warn_of_skipped_hook((self.actor_type.name)(), &reason);
+            }
+            _ => {}
         }
     }
 }

@@ -1,10 +1,12 @@
 //! Stops actors without losing the work that they have accepted, or kills them.
 
-use std::{mem::DropGuard, sync::Arc};
+use std::{future::poll_fn, mem::DropGuard, pin::pin, sync::Arc, task::Poll};
+
+use actor_wire::LogLimit;
 
 use crate::{
-    ActorSystem, AnyLocal, CancelToken, SystemError, Terminated, WeakAnyLocal,
-    cell::{ActorCell, Job, enqueue::Stop},
+    ActorSystem, AnyLocal, BoxFuture, CancelToken, SystemError, Terminated, WeakAnyLocal,
+    cell::{ActorCell, Envelope, Job, enqueue::Stop, mailbox::MailboxItem},
     context::{
         cancel::{CancelOnDrop, Latch},
         wait_recording::await_request,
@@ -60,6 +62,38 @@ impl<S: ActorSystem> ActorCell<S> {
         });
         self.wake_running();
     }
+
+    /// Returns `true` if a call or a message waits in the queue.
+    pub(crate) fn has_queued_call(&self) -> bool {
+        self.mailbox.holds_any(Envelope::is_call)
+    }
+
+    /// Returns a wait for the work that the actor's main task has been handed, if there is any.
+    pub(crate) fn main_backlog(&self) -> Option<BoxFuture<'static, ()>> {
+        self.shown_context()?.main_backlog.get()?()
+    }
+
+    /// Logs a queued call that has failed because this actor awaits the end of the actor that has made it.
+    #[cold]
+    pub(super) fn warn_if_awaiting_caller(&self, job: &Envelope<S>) {
+        static WITHOUT_STATISTICS: LogLimit = LogLimit::new();
+        let (Some(waits), Some(caller), Some(method)) = (self.known_waits(), job.parent(), job.method()) else {
+            return;
+        };
+        let lines = self.system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.hanging.lines);
+        if waits.note_failed_call(caller)
+            && let Some(line) = lines.admit((method.name(), "end"))
+        {
+            tracing::warn!(
+                target: "distributed_actor",
+                actor = %self.id,
+                skipped = line.skipped,
+                "a call of `{}` has failed, because its actor awaits the end of the caller, and each further one will wait \
+                 in vain; await `stop()` in `ctx.pipe`, so that the actor takes calls meanwhile",
+                method.name()
+            );
+        }
+    }
 }
 
 impl<S: ActorSystem> AnyLocal<S> {
@@ -72,6 +106,48 @@ impl<S: ActorSystem> AnyLocal<S> {
     #[doc(hidden)]
     pub fn stop_at(&self, time: StopTime) {
         self.0.stop_at(time);
+    }
+
+    /// Stops a restartable actor when it has run what it has accepted. Its mailbox stays open.
+    ///
+    /// The result, which has to be polled, completes when the last of that work has begun. `None` if it has already.
+    pub(crate) fn stop_after_accepted(self) -> Option<BoxFuture<'static, ()>> {
+        let cell = self.0.arc();
+        cell.mailbox.stop_input();
+        cell.wake_running();
+        if cell.shown_context().is_some_and(|context| context.main_backlog.get().is_some()) {
+            return Some(Box::pin(self.stop_after_main_backlog()));
+        }
+        if !self.has_work() {
+            cell.stop();
+            return None;
+        }
+        // A pool holds its first job outside the queue, and does not begin it once it stops.
+        let has_queue = cell.has_queued_call() || cell.belongs_to_pool();
+        let passed = Arc::<Latch>::default();
+        let reached = passed.clone();
+        let me = cell.me.clone();
+        self.mark(move || {
+            if let Some(me) = me.upgrade() {
+                me.stop();
+            }
+            reached.set();
+        });
+        let last_begun = async move {
+            let mut all_begun = pin!(cell.mailbox.all_begun());
+            poll_fn(|cx| if passed.poll(cx.waker()) { Poll::Ready(()) } else { all_begun.as_mut().poll(cx) }).await;
+        };
+        if has_queue { Some(Box::pin(last_begun)) } else { None }
+    }
+
+    async fn stop_after_main_backlog(self) {
+        if let Some(passed) = self.passed() {
+            passed.wait().await;
+        }
+        if let Some(backlog) = self.0.main_backlog() {
+            backlog.await;
+        }
+        self.0.stop();
     }
 
     /// Waits until a stored actor that was asked to stop has been unloaded. Does not load it again.

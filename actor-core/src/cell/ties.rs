@@ -1,15 +1,18 @@
 //! Work that ends with an actor's state, and is killed with it, such as a supervision tree.
 
-use std::{future::poll_fn, pin::pin, task::Poll};
+use std::{future::poll_fn, pin::pin, sync::atomic::Ordering::Relaxed, task::Poll};
 
 use tokio::sync::watch;
 
 use super::ActorCell;
-use crate::{ActorSystem, Callable, Context, context::frame::note_sent};
+use crate::{ActorSystem, Callable, Context, StopTime, context::frame::note_sent};
 
 /// Ties work to the state of an actor, whose end waits until this is dropped. For crates that supervise actors.
 #[derive(Debug)]
-pub struct Tie(watch::Receiver<Fate>);
+pub struct Tie {
+    fate: watch::Receiver<Fate>,
+    is_of_singleton: bool,
+}
 
 /// The other end of a state's ties.
 #[derive(Clone, Default)]
@@ -21,6 +24,8 @@ enum Fate {
     #[default]
     Living,
     Ended,
+    /// It has ended, and the actor may get another one.
+    Replaced,
     Killed,
 }
 
@@ -31,20 +36,28 @@ impl Tie {
         note_sent();
         let ties = context.shared().ties.get_or_init(Ties::default);
         // The main work has a context of its own, which it may still use while the state ends.
-        if context.state_mark().has_ended() {
-            return Self(watch::channel(Fate::Ended).1);
-        }
-        Self(ties.0.subscribe())
+        let fate = if context.state_mark().has_ended() { watch::channel(Fate::Ended).1 } else { ties.0.subscribe() };
+        Self { fate, is_of_singleton: context.shared().is_singleton.load(Relaxed) }
     }
 
-    /// Waits until the state has been dropped. Returns `true` if its actor was killed.
-    pub async fn ended(&mut self) -> bool {
-        self.0.wait_for(|fate| *fate != Fate::Living).await.is_ok_and(|fate| *fate == Fate::Killed)
+    /// Returns `true` if the actor is a singleton. Its work has to end quickly, because the next one is about to start elsewhere.
+    #[must_use]
+    pub fn is_of_singleton(&self) -> bool {
+        self.is_of_singleton
+    }
+
+    /// Waits until the state has been dropped. Returns when the tied actors have to stop, or `None` if they have to be killed.
+    pub async fn ended(&mut self) -> Option<StopTime> {
+        match self.fate.wait_for(|fate| *fate != Fate::Living).await.as_deref() {
+            Ok(Fate::Killed) => None,
+            Ok(Fate::Ended) => Some(StopTime::AfterQueue),
+            Ok(Fate::Living | Fate::Replaced) | Err(_) => Some(StopTime::AfterMethod),
+        }
     }
 
     /// Waits until the actor is killed, which may happen while its end waits for this tie.
     pub async fn killed(&mut self) {
-        if self.0.wait_for(|fate| *fate == Fate::Killed).await.is_err() {
+        if self.fate.wait_for(|fate| *fate == Fate::Killed).await.is_err() {
             std::future::pending::<()>().await;
         }
     }
@@ -54,9 +67,10 @@ impl Ties {
     /// Ends the tied work, and waits until it is gone. `cell` is set unless the actor has lost its last reference.
     pub(crate) async fn end<S: ActorSystem>(self, cell: Option<&ActorCell<S>>) {
         let mut gone = pin!(self.0.closed());
+        let end = if cell.is_some_and(ActorCell::may_return) { Fate::Replaced } else { Fate::Ended };
         poll_fn(|cx| -> Poll<()> {
             let is_killed = cell.is_some_and(|cell| cell.mailbox.poll_stop_now(cx.waker()));
-            self.0.send_replace(if is_killed { Fate::Killed } else { Fate::Ended });
+            self.0.send_replace(if is_killed { Fate::Killed } else { end });
             gone.as_mut().poll(cx)
         })
         .await;

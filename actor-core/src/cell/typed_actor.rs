@@ -38,11 +38,12 @@ impl<A: DistributedActor> TypedActor<A> {
         protocols: Implementation::<A>::all,
         begin_message: if MethodKinds::of(A::METHODS).has_async { Some(Self::begin_message) } else { None },
         on_stop: if A::HAS_ON_STOP { Some(Self::on_stop) } else { None },
-        stops_always: A::STOPS_ALWAYS,
+        stop_hook: A::STOP_HOOK,
+        has_on_start: A::HAS_ON_START,
         completes: A::__COMPLETES,
         has_conditions: A::HAS_CONDITIONS,
         is_reentrant: A::IS_REENTRANT,
-        needs_drop: mem::needs_drop::<A>() || A::STOPS_ALWAYS,
+        needs_drop: mem::needs_drop::<A>(),
     };
 
     /// Creates the state of a cell, in the memory of an ended actor if there is one.

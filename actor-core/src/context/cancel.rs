@@ -77,6 +77,11 @@ impl CancelToken {
         self.0.is_aborted.load(Ordering::SeqCst)
     }
 
+    /// Returns `true` if the token was cancelled, and not [aborted](Self::abort).
+    pub(crate) fn is_cancelled_by_choice(&self) -> bool {
+        self.is_cancelled() && !self.0.is_aborted.load(Ordering::SeqCst)
+    }
+
     /// Returns `false` if this is the last clone, and so its call has ended.
     pub(crate) fn is_in_use(&self) -> bool {
         Arc::strong_count(&self.0) > 1

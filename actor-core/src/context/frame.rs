@@ -33,7 +33,7 @@ struct Current<'a> {
 
 /// The most frequently needed facts, which can be read without access to the frame.
 ///
-/// The lowest bits are the flags from [`IN_METHOD`] to [`HAS_SENT`]. Above them is the
+/// The lowest bits are the flags from [`IN_METHOD`] to [`IN_OWN_FRAME`]. Above them is the
 /// number of calls that the method or the main work has made without waiting, since it was last polled. All this is one
 /// number because it is read just after it was written: the processor would stall if only a part of it had been written.
 #[derive(Clone, Copy)]
@@ -57,8 +57,10 @@ const IN_UNLOADING: u32 = 64;
 const IN_OWN_SPAN: u32 = 128;
 /// Set once a method whose change has to be saved has sent a message, or has started other work.
 const HAS_SENT: u32 = 256;
+/// Set if [`CURRENT`] is the frame of the running method, even if that has nothing to pass on.
+const IN_OWN_FRAME: u32 = 512;
 /// One call in the count of a `Mode`: the first bit above the flags.
-const STEP: u32 = 512;
+const STEP: u32 = 1024;
 
 impl Mode {
     /// Returns `true` if any bit of `flag` is set.
@@ -168,7 +170,7 @@ impl MethodFrame {
             None if self.kind == MethodKind::Sync && !self.method.is_some_and(MethodInfo::is_async) => 0,
             None => HAS_FRAME,
         };
-        let _restore = RestoreMode(MODE.replace(Mode(IN_METHOD | facts)));
+        let _restore = RestoreMode(MODE.replace(Mode(IN_METHOD | IN_OWN_FRAME | facts)));
         CURRENT.set(&Current { frame: self, actor }, run)
     }
 }
@@ -274,6 +276,23 @@ pub(crate) fn running_method() -> Option<&'static MethodInfo> {
     if CURRENT.is_set() { CURRENT.with(|current| current.frame.method) } else { None }
 }
 
+/// The code that sends a message.
+#[derive(Clone, Copy)]
+pub(crate) enum Sender {
+    Method(&'static MethodInfo),
+    /// A hook, a constructor or a closure of an actor.
+    Hook,
+    Task,
+}
+
+/// Returns the code that this thread runs, or `None` in a `fn` that runs without a frame.
+pub(crate) fn current_sender() -> Option<Sender> {
+    if !in_method() {
+        return Some(Sender::Task);
+    }
+    if MODE.get().has(IN_OWN_FRAME) { Some(running_method().map_or(Sender::Hook, Sender::Method)) } else { None }
+}
+
 /// Reports the running method, which has returned `error` and has no caller, as a dead letter.
 #[cold]
 pub(crate) fn report_failure(error: OwnError<'_>) {
@@ -303,6 +322,12 @@ pub fn in_start_of_singleton() -> bool {
 #[must_use]
 pub fn in_method() -> bool {
     MODE.get().has(IN_METHOD)
+}
+
+/// Returns `true` if this thread runs a method, a hook, a constructor or the main work of an actor.
+#[must_use]
+pub fn in_actor() -> bool {
+    has_own_budget()
 }
 
 /// Returns the trace of the running method.

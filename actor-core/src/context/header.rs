@@ -21,8 +21,12 @@ pub struct Header {
     pub parent: Option<CallScope>,
     /// Behind a pointer, because the header is moved several times. `None` if no field is set.
     pub rare: Option<Arc<RareFields>>,
-    /// For how long after the deadline the caller waits for a method that has begun: see `call/nested.rs`.
-    pub overtime_ms: u32,
+    /// By how much the own timeout of a nested call is longer than the `timeout` that it has inherited.
+    pub rest_ms: u32,
+    /// `true` if the caller waits for that long after the deadline, once the method has begun: see `call/nested.rs`.
+    pub has_overtime: bool,
+    /// `true` if the calling method has work to finish, which the called one then has, too.
+    pub finishes_work: bool,
     /// `true` if the call goes on with a request that its actor has begun to serve: see `follow_up.rs`.
     pub is_follow_up: bool,
     /// `true` if the call may also begin in its overtime.
@@ -54,21 +58,36 @@ impl Header {
     /// Returns for how long after the deadline the caller waits for a method that has begun.
     #[inline]
     #[must_use]
-    pub fn overtime(&self) -> Duration {
-        Duration::from_millis(self.overtime_ms.into())
+    pub fn overtime_ms(&self) -> u32 {
+        if self.has_overtime { self.rest_ms } else { 0 }
     }
 
     /// Sets the overtime, which is at most 49 days.
     #[inline]
     pub fn set_overtime(&mut self, time: Duration) {
-        self.overtime_ms = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+        self.rest_ms = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+        self.has_overtime = self.rest_ms > 0;
+    }
+
+    /// Returns the timeout that the call would have without a deadline that it inherits.
+    pub(crate) fn own_timeout(&self) -> Duration {
+        self.timeout.saturating_add(self.rest())
+    }
+
+    /// Returns the end of that time.
+    pub(crate) fn own_end(&self) -> Instant {
+        later(self.end(), self.rest())
+    }
+
+    fn rest(&self) -> Duration {
+        Duration::from_millis(self.rest_ms.into())
     }
 
     /// Returns when the caller stops waiting for a method that has begun.
     #[inline]
     #[must_use]
     pub(crate) fn reply_deadline(&self) -> Option<Instant> {
-        if self.overtime_ms == 0 { self.deadline } else { self.times_with_overtime().deadline }
+        if self.has_overtime { self.times_with_overtime().deadline } else { self.deadline }
     }
 
     /// Returns when a call that has not begun fails.
@@ -81,7 +100,7 @@ impl Header {
     #[inline]
     #[must_use]
     pub fn times_to_reply(&self) -> Self {
-        if self.overtime_ms == 0 { self.times() } else { self.times_with_overtime() }
+        if self.has_overtime { self.times_with_overtime() } else { self.times() }
     }
 
     /// Returns the times until a call that has not begun fails.
@@ -93,10 +112,8 @@ impl Header {
 
     #[inline(never)]
     fn times_with_overtime(&self) -> Self {
-        let overtime = self.overtime();
-        let timeout = self.timeout.saturating_add(overtime);
-        let deadline = self.deadline.map(|deadline| later(deadline, overtime));
-        Self { timeout, deadline, overtime_ms: 0, ..self.times() }
+        let deadline = self.deadline.map(|deadline| later(deadline, self.rest()));
+        Self { timeout: self.own_timeout(), deadline, rest_ms: 0, has_overtime: false, ..self.times() }
     }
 
     /// Returns `true` if a method has made the call.
@@ -193,13 +210,25 @@ impl Header {
         if self.parent.is_none() && self.rare.is_none() {
             return Vec::new();
         }
-        let chain = self.parent.as_ref().map(CallScope::to_chain);
+        self.encode_with(self.parent.as_ref().map(CallScope::to_chain))
+    }
+
+    /// Does what [`encode_chain`](Self::encode_chain) does, with `chain` in place of the parent's whole chain.
+    #[must_use]
+    pub fn encode_with(&self, mut chain: Option<forms::Chain<'_>>) -> Vec<u8> {
+        if self.is_nested()
+            && let Some(chain) = &mut chain
+        {
+            chain.nested =
+                Some(forms::NestedCall { own_timeout: self.own_timeout(), finishes_work: self.finishes_work });
+        }
         forms::encode_chain(chain.as_ref(), self.rare.as_deref().unwrap_or(&RareFields::default()), self.is_follow_up)
     }
 
     /// Reads a peer's [chain](Self::encode_chain) and trace. The header's parent has to be the scope of that peer.
     ///
-    /// `correct` removes or replaces what the peer must not claim.
+    /// `correct` removes or replaces what the peer must not claim. A nested call gets at most `overtime_max`, and all of that if it
+    /// does not state its own timeout.
     ///
     /// # Errors
     /// If the bytes are no chain.
@@ -207,13 +236,21 @@ impl Header {
         &mut self,
         chain: &'a [u8],
         trace: Option<TraceParent>,
+        overtime_max: Duration,
         correct: impl FnOnce(&mut forms::Chain<'a>, &mut RareFields),
     ) -> Result<(), CodecError> {
         let mut rare = RareFields { trace, ..RareFields::default() };
         let mut decoded = forms::decode_chain(chain, &mut rare)?;
         correct(&mut decoded, &mut rare);
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
+        let nested = decoded.nested;
         self.parent = CallScope::from_chain(decoded, peer).or(self.parent.take());
+        if self.is_nested() {
+            // A caller that waits for less cancels its call.
+            let rest = nested.map_or(overtime_max, |nested| nested.own_timeout.saturating_sub(self.timeout));
+            self.set_overtime(rest.min(overtime_max));
+            self.finishes_work = nested.is_some_and(|nested| nested.finishes_work);
+        }
         self.is_follow_up = forms::is_follow_up(chain);
         // The result of a call that takes effect once is kept only for a time after its deadline.
         self.may_begin_late = self.is_follow_up && rare.once.is_none();

@@ -70,7 +70,8 @@ impl NestedCalls {
 
 /// Returns `true` if the method's request would be left half done without further calls.
 pub(crate) fn has_work_to_finish(method: &CallScope) -> bool {
-    let has_effect = method.0.header.is_follow_up || method.nested_calls().effective.load(Relaxed) > 0;
+    let header = &method.0.header;
+    let has_effect = header.is_follow_up || header.finishes_work || method.nested_calls().effective.load(Relaxed) > 0;
     has_effect && !method.is_cancellable()
 }
 

@@ -21,7 +21,7 @@ use super::{
 use crate::{
     BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent,
     context::{
-        method_ending::{MethodEnding, RemoteCaller},
+        method_ending::{DelegatedReply, MethodEnding, ReplyLimit},
         nested_calls::NestedCalls,
     },
 };
@@ -63,9 +63,9 @@ pub(crate) trait Named: Send + Sync {
     /// Runs the rest of a call that no longer needs the actor's state. An actor that is still being made has no calls.
     fn run_beside(&self, _: BoxFuture<'static, ()>) {}
 
-    /// Returns a future that completes when a delegated reply of `method` has to be dropped.
-    fn limit_reply(&self, _: &'static MethodInfo, _: RemoteCaller) -> BoxFuture<'static, ()> {
-        Box::pin(std::future::pending())
+    /// Returns what recognizes that a delegated reply hangs.
+    fn limit_reply(&self, _: DelegatedReply) -> Option<Box<dyn ReplyLimit>> {
+        None
     }
 
     /// Reports that a one-way message to the actor has failed.
@@ -280,13 +280,9 @@ impl CallScope {
         }
     }
 
-    /// Returns a future that completes when the delegated reply of this call has to be dropped.
-    pub(crate) fn limit_reply(
-        &self,
-        method: &'static MethodInfo,
-        caller: RemoteCaller,
-    ) -> Option<BoxFuture<'static, ()>> {
-        if let ActorName::Here(actor) = &self.0.actor { Some(actor.limit_reply(method, caller)) } else { None }
+    /// Returns what recognizes that the delegated reply of this call hangs.
+    pub(crate) fn limit_reply(&self, reply: DelegatedReply) -> Option<Box<dyn ReplyLimit>> {
+        if let ActorName::Here(actor) = &self.0.actor { actor.limit_reply(reply) } else { None }
     }
 
     /// Reports that this call, a one-way message, has failed.
@@ -347,7 +343,7 @@ impl CallScope {
         // In that form, metadata consists of further links.
         let of_metadata: Vec<_> = links.extract_if(.., |link| forms::metadata_in(link).is_some()).collect();
         let metadata = of_metadata.iter().filter_map(forms::metadata_in).collect();
-        Self::from_chain(Chain { calls: links, metadata }, peer)
+        Self::from_chain(Chain { calls: links, metadata, nested: None }, peer)
     }
 
     /// Returns the scope of a chain; `None` if that is empty.
@@ -369,7 +365,7 @@ impl CallScope {
     /// Returns the chain in the form that is sent to other nodes, root first.
     #[must_use]
     pub fn to_links(&self) -> Vec<ChainLink> {
-        let Chain { calls: mut links, metadata } = self.to_chain();
+        let Chain { calls: mut links, metadata, .. } = self.to_chain();
         links.extend(metadata.into_iter().map(|(key, value)| forms::metadata_link(key, value)));
         links
     }
@@ -381,7 +377,8 @@ impl CallScope {
         let mut calls: Vec<_> =
             self.chain().map(|scope| forms::link(scope.0.call, scope.actor(), scope.method().into())).collect();
         calls.reverse();
-        Chain { calls, metadata: self.metadata().map(|metadata| metadata.iter().collect()).unwrap_or_default() }
+        let metadata = self.metadata().map(|metadata| metadata.iter().collect()).unwrap_or_default();
+        Chain { calls, metadata, nested: None }
     }
 
     /// Returns the call's unique number.

@@ -1,6 +1,9 @@
 //! Records what the running method waits for, with its own actor and with each actor in its chain of calls.
 
-use std::{ptr, sync::Arc};
+use std::{
+    ptr,
+    sync::{Arc, atomic::AtomicBool},
+};
 
 use actor_wire::now;
 
@@ -29,7 +32,8 @@ fn record_in_chain(scope: &CallScope, other: Arc<Waits>, awaited: WaitFor) -> Ar
         let Some(scope) = weak.upgrade().map(CallScope) else { return false };
         scope.waiting_actors().any(|waiting| ptr::eq(&*waiting, actor))
     };
-    let wait = Arc::new(Wait { other, awaited, since: now(), holds_up: Box::new(holds_up) });
+    let holds_up = Box::new(holds_up);
+    let wait = Arc::new(Wait { other, awaited, since: now(), holds_up, has_failed_call: AtomicBool::new(false) });
     for actor in scope.waiting_actors() {
         actor.add(&wait);
     }

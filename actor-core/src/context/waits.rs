@@ -9,13 +9,17 @@ use std::{
     future::poll_fn,
     pin::{Pin, pin},
     ptr,
-    sync::{Arc, Mutex, OnceLock, Weak},
+    sync::{
+        Arc, Mutex, OnceLock, Weak,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     task::{Context, Poll},
 };
 
 use actor_wire::{Instant, lock, now};
 use tokio::sync::{Notify, futures::OwnedNotified};
 
+use super::scope::CallScope;
 use crate::tidy_list::push_and_tidy;
 
 /// The waits of one actor or supervisor. All workers of a pool share them.
@@ -35,6 +39,8 @@ pub(crate) struct Wait {
     pub(super) since: Instant,
     /// Returns `false` for an actor in the chain of calls that has given up its call since.
     pub(super) holds_up: Box<dyn Fn(&Waits) -> bool + Send + Sync>,
+    /// `true` once a call has failed because of this wait.
+    pub(super) has_failed_call: AtomicBool,
 }
 
 impl Wait {
@@ -100,7 +106,8 @@ impl Waits {
 
     /// Records a wait that belongs to no chain of calls.
     pub(crate) fn begin(&self, other: Arc<Self>, awaited: WaitFor) -> Arc<Wait> {
-        let wait = Arc::new(Wait { other, awaited, since: now(), holds_up: Box::new(|_| true) });
+        let holds_up = Box::new(|_: &Self| true);
+        let wait = Arc::new(Wait { other, awaited, since: now(), holds_up, has_failed_call: AtomicBool::new(false) });
         self.add(&wait);
         wait
     }
@@ -124,6 +131,19 @@ impl Waits {
             WaitFor::Request | WaitFor::Child => false,
         };
         self.current().into_iter().filter(is_open_ended).map(|wait| wait.since).min()
+    }
+
+    /// Notes that a call which `caller` has made has failed in this actor's queue. Returns `true` if the actor awaits an end that waits
+    /// for `caller`, and this is the first such call.
+    pub(crate) fn note_failed_call(&self, caller: &CallScope) -> bool {
+        let waits_for_caller = |wait: &&Arc<Wait>| {
+            let reach = Reach::of(&wait.other, |_| true);
+            caller.waiting_actors().any(|actor| reach.contains(&actor))
+                || caller.waiting_names().any(|name| reach.contains_name(&name))
+        };
+        let waits = self.current();
+        let mut ends = waits.iter().filter(|wait| matches!(wait.awaited, WaitFor::End(_)));
+        ends.find(waits_for_caller).is_some_and(|wait| !wait.has_failed_call.swap(true, Relaxed))
     }
 
     /// Returns the waits that hold this actor up now.

@@ -25,7 +25,7 @@ use crate::{
         CallStage,
         arguments::{self, unencodable},
     },
-    system::{TargetPlace, instance::info_of, local_only::check_encodable, method::types_of},
+    system::{HookStage, TargetPlace, instance::info_of, local_only::check_encodable, method::types_of},
 };
 
 /// An actor system that has entities.
@@ -111,7 +111,6 @@ impl<A: DistributedActor> Context<A> {
     /// a stream or a reference to an ordinary actor, or if the entity would have more than 1,000 open posts or 1 MiB of
     /// their arguments. That limit slows down callers from outside, but must not stop the methods that work off a queue
     /// of posts. So for reply methods and methods that a post has called, the limits are a million posts and 256 MiB.
-    /// `#[on_stop]` cannot post, because nothing is saved after it.
     ///
     /// A post can run again on a receiver that was deleted a day earlier. For that, its sender's process must freeze
     /// for that day just as it sends, or the hosts' clocks must be a day apart.
@@ -130,7 +129,7 @@ impl<A: DistributedActor> Context<A> {
     /// only when its time comes, so one that was waiting at the time of the backup runs again with a new `post_id`.
     ///
     /// # Panics
-    /// If this actor is not an entity.
+    /// If this actor is not an entity. Also under `#[on_stop]`, after which nothing is saved.
     #[doc(alias = "outbox")]
     pub fn post<M, B>(&self, call: Call<'_, M, B>) -> Posting<'_, A, DeclaredOf<M, B>>
     where
@@ -138,7 +137,7 @@ impl<A: DistributedActor> Context<A> {
         B: Callable<System = A::System> + ?Sized,
         M: Method<B>,
     {
-        let part = self.entity_part("post");
+        let part = self.saved_part("post");
         let post = post_of(&call);
         let position = part.with_effects(|effects| {
             let post = match post {
@@ -193,9 +192,9 @@ impl<A: DistributedActor> Context<A> {
     /// the files.
     ///
     /// # Panics
-    /// If the actor is not an entity.
+    /// If the actor is not an entity, and under `#[on_stop]`.
     pub fn delete(&self) {
-        self.entity_part("delete").with_effects(|effects| effects.deletes = true);
+        self.saved_part("delete").with_effects(|effects| effects.deletes = true);
     }
 
     /// [Deletes](Self::delete) this entity after this time, unless this is called again before.
@@ -203,9 +202,9 @@ impl<A: DistributedActor> Context<A> {
     /// It takes the place of the time that is set for the entity's type.
     ///
     /// # Panics
-    /// If the actor is not an entity.
+    /// If the actor is not an entity, and under `#[on_stop]`.
     pub fn expire_after(&self, time: Duration) {
-        self.entity_part("expire_after").with_effects(|effects| effects.expires_at = Some(time.on_calendar()));
+        self.saved_part("expire_after").with_effects(|effects| effects.expires_at = Some(time.on_calendar()));
     }
 
     /// Creates the context of an entity that does not run, for unit tests.
@@ -241,6 +240,23 @@ impl<A: DistributedActor> Context<A> {
     #[doc(hidden)]
     pub fn with_effects<R>(&self, run: impl FnOnce(&mut Effects) -> R) -> R {
         self.entity_part("with_effects").with_effects(run)
+    }
+
+    /// Returns the [entity's part](Self::entity_part), for a `method` whose effect has to be saved.
+    fn saved_part(&self, method: &str) -> &EntityPart {
+        let part = self.entity_part(method);
+        self.assert_saved(method);
+        part
+    }
+
+    /// Panics in the stop hook, where the effect of `method` would vanish.
+    pub(super) fn assert_saved(&self, method: &str) {
+        assert!(
+            self.shared.get().is_none_or(|shared| shared.hook_stage() < HookStage::Begun),
+            "`ctx.{method}` is refused in the method of `{}` under `#[on_stop]`, because nothing is saved after that; call \
+             it in the method that makes the change",
+            type_name::<A>()
+        );
     }
 
     /// Returns the entity's part of the context, and adds it at the first use. For an ordinary actor, it panics with a

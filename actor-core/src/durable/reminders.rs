@@ -45,7 +45,7 @@ impl<A: DistributedActor> Context<A> {
     /// hosts hear nothing from it for 3 s, they ask the store themselves.
     ///
     /// # Panics
-    /// If the actor is not an entity. Use [`after`](Self::after) for other actors.
+    /// If the actor is not an entity: use [`after`](Self::after) for other actors. Also under `#[on_stop]`, after which nothing is saved.
     ///
     #[doc = include_str!("../examples/remind.md")]
     pub fn remind(&self, name: &str, at: impl ReminderTime)
@@ -59,7 +59,7 @@ impl<A: DistributedActor> Context<A> {
     /// Removes the reminder of this name, if there is one.
     ///
     /// # Panics
-    /// If the actor is not an entity.
+    /// If the actor is not an entity, and under `#[on_stop]`.
     pub fn cancel_reminder(&self, name: &str)
     where
         A: ReminderHandler,
@@ -73,6 +73,7 @@ impl<A: DistributedActor> Context<A> {
         let Some(me) = self.me.upgrade() else { return };
         #[cfg(feature = "entities")]
         if let Some(stored) = Stored::<A>::of(&me.0) {
+            self.assert_saved(if at.is_some() { "remind" } else { "cancel_reminder" });
             return stored.set_reminder(name, at);
         }
         panic!("only entities have reminders, and {:?} is an ordinary actor: use `ctx.after`", self.id());

@@ -1,6 +1,10 @@
 //! The store of an actor's state, and replies that wait until the state is saved.
 
-use std::{fmt, sync::Arc, time::SystemTime};
+use std::{
+    fmt,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use actor_wire::{Instant, forms, now};
 use bytes::Bytes;
@@ -81,6 +85,11 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
 
     /// Returns the key of an entity. Methods of an actor with a key can have [effects](HeldReply::take_effects).
     fn key(&self) -> Option<Arc<str>> {
+        None
+    }
+
+    /// Returns after how long without a call the state is dropped, if it is. No single timer of the actor may be longer.
+    fn idle_time(&self) -> Option<Duration> {
         None
     }
 

@@ -13,7 +13,7 @@ use std::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
     },
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 
 use actor_wire::{forms::Refusal, lock, now};
@@ -164,6 +164,10 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
 
     fn key(&self) -> Option<Arc<str>> {
         self.storage.key()
+    }
+
+    fn idle_time(&self) -> Option<Duration> {
+        self.storage.idle_time()
     }
 
     fn guards(&self, method: &MethodInfo) -> bool {

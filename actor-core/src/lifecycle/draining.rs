@@ -8,7 +8,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 use actor_wire::{Instant, after, now};
 
 use crate::{
-    ActorIdentity, ActorSystem, AnyLocal,
+    ActorIdentity, ActorSystem, AnyLocal, BoxFuture,
     context::cancel::Latch,
     scheduler::{deadline::within_limit, pool::RunOnce, round::submit_elsewhere},
 };
@@ -48,6 +48,8 @@ struct Level<Id> {
     places: HashSet<Place<Id>>,
     /// All of them are set when the work has run.
     marks: Vec<Arc<Latch>>,
+    /// The waits for work that main tasks have been handed.
+    backlogs: Vec<BoxFuture<'static, ()>>,
 }
 
 impl<S: ActorSystem> Drain<S> {
@@ -72,6 +74,9 @@ impl<S: ActorSystem> Drain<S> {
             for mark in &level.marks {
                 mark.wait().await;
             }
+            for backlog in level.backlogs {
+                backlog.await;
+            }
             // What a hook has sent may pass through each restless place once.
             let may_carry_hooks_work = depth < self.restless.len() && now() < self.follows_hooks_until;
             let is_only_restless =
@@ -91,7 +96,7 @@ impl<S: ActorSystem> Drain<S> {
     /// This holds the states of idle actors meanwhile. Otherwise a message could slip from an actor that is not checked yet
     /// through one that is.
     fn mark_level(&self, list_actors: ListActors<'_, S>) -> Level<S::ActorId> {
-        let mut level = Level { places: HashSet::new(), marks: Vec::new() };
+        let mut level = Level { places: HashSet::new(), marks: Vec::new(), backlogs: Vec::new() };
         let actors = list_actors();
         let mut idle = Vec::new();
         for actor in actors.iter().filter(|actor| !actor.is_stored()) {
@@ -118,8 +123,14 @@ impl<S: ActorSystem> Drain<S> {
         level
     }
 
-    /// Marks the delegated replies, and the work of rounds.
+    /// Marks the work of main tasks, the delegated replies, and the work of rounds.
     fn mark_other_work(&self, actors: &[AnyLocal<S>], level: &mut Level<S::ActorId>) {
+        for actor in actors {
+            if let Some(backlog) = actor.0.main_backlog() {
+                level.places.insert(Place::Actor(actor.0.id.clone()));
+                level.backlogs.push(backlog);
+            }
+        }
         let pool = self.system.settings().pool.as_deref();
         let replies: Vec<_> = match pool {
             Some(pool) => pool.delegated.cohort.close().into_iter().collect(),

@@ -6,7 +6,7 @@ use crate::{
     ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason,
     cell::{Job, access::TypedActor, panics::despite_panic, stop_hook::name_of_limit},
     scheduler::deadline::within_limit,
-    system::{abilities, context_state::panicked_in},
+    system::{HookStage, abilities, context_state::panicked_in},
 };
 
 /// The return type of a method under `#[on_start]`: nothing, or a `Result` of nothing.
@@ -92,7 +92,12 @@ pub(crate) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Cont
     set_starting(context, false);
     DropGuard::dismiss(unless_returned);
     let reason = match started {
-        Some(Ok(())) => return true,
+        Some(Ok(())) => {
+            if A::HAS_ON_STOP {
+                context.shared().set_hook_stage(HookStage::Started);
+            }
+            return true;
+        }
         Some(Err(reason)) => reason,
         None => ExitReason::new(
             Exit::StartFailed,

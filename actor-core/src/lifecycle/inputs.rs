@@ -9,11 +9,13 @@ use std::{
     pin::pin,
     sync::{Arc, Mutex, Weak, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll, ready},
+    time::Duration,
 };
 
 use actor_wire::lock;
 use futures_core::Stream;
 
+use super::owed_input::OwedInput;
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Local,
     Method, MethodInfo, Outcome, SystemError,
@@ -78,6 +80,8 @@ impl<A: DistributedActor> Context<A> {
     /// This is [`attach`](Self::attach) for one item. The token drops the future early; dropping the token changes nothing.
     /// During a shutdown, the future is polled only while a [delegated](crate::Delegated) reply is pending, which may need it.
     ///
+    /// If an entity is unloaded first, the call is a dead letter, unless it was cancelled or comes from `#[on_start]`.
+    ///
     #[doc = include_str!("../examples/pipe.md")]
     pub fn pipe<T: Send, M: Method<A>>(
         &self,
@@ -87,11 +91,17 @@ impl<A: DistributedActor> Context<A> {
         let repeats = false;
         let input = self.input(repeats);
         let future = future.into_future();
-        self.spawn_task(input.clone().contain(Box::pin(async move {
-            let mut future = pin!(future);
-            let output = input.take(|cx| future.as_mut().poll(cx)).await?;
-            input.call(|me| call(me, output)).or_else(|| input.lose(info_of!(M, A))).map(drop)
-        })))
+        let token = CancelToken::new();
+        let owed = OwedInput::of(&self.me.0, info_of!(M, A).name(), Duration::ZERO, &token);
+        self.spawn_task_with(
+            token,
+            input.clone().contain(Box::pin(async move {
+                let mut future = pin!(future);
+                let output = input.take(|cx| future.as_mut().poll(cx)).await?;
+                owed.settle();
+                input.call(|me| call(me, output)).or_else(|| input.lose(info_of!(M, A))).map(drop)
+            })),
+        )
     }
 
     /// Creates an input that is tied to the actor's present state, and does not keep the actor alive.

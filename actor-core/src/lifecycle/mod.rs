@@ -6,8 +6,8 @@
 //! | constructors, also for other nodes | `start.rs`, `construct.rs` |
 //! | what a method asks of its context | `context.rs` |
 //! | the start hook, monitors and links | `hooks.rs`, `link.rs` |
-//! | streams, futures and timers that call an actor | `inputs.rs`, `timers.rs` |
-//! | tasks that end with their actor | `tasks.rs`, `main_task.rs` |
+//! | streams, futures and timers that call an actor | `inputs.rs`, `timers.rs`, `owed_input.rs` |
+//! | tasks that end with their actor | `tasks.rs`, `main_task.rs`, `main_backlog.rs` |
 //! | what restarts and pools share | `restart_state.rs`, `start_gate.rs` |
 //! | ending an actor at once | `kill.rs` |
 //! | the stages of a shutdown, how it follows the accepted work, and its order | `shutdown.rs`, `draining.rs`, `stop_order.rs` |
@@ -21,8 +21,10 @@ pub(crate) mod inputs;
 pub(crate) mod interface;
 pub(crate) mod kill;
 pub(crate) mod link;
+pub(crate) mod main_backlog;
 pub(crate) mod main_task;
 pub(crate) mod options;
+mod owed_input;
 pub(crate) mod reserved;
 pub(crate) mod restart_state;
 pub(crate) mod shutdown;

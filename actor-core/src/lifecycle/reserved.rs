@@ -32,8 +32,9 @@ pub fn reserve<A: DistributedActor>(system: &A::System) -> (ActorRef<A>, Reserve
 
 /// The right to spawn an actor whose reference exists already: see `Node::reserve`.
 ///
-/// If this is dropped, the waiting calls and all later ones fail with `UnknownActor`, whose text names the cause. `stop`,
-/// `kill` and the node's shutdown end a reservation, too.
+/// If this is dropped, the waiting calls and all later ones fail with `UnknownActor`, whose text names the cause. `kill` and
+/// the node's shutdown end a reservation, too. So does `stop`, unless calls or messages are queued: it then waits for the spawn, and
+/// for them to run.
 #[must_use = "calls fail if the reservation is dropped before its actor is spawned"]
 pub struct Reserved<A: Callable> {
     reservation: Arc<Reservation<A::System>>,
@@ -46,7 +47,7 @@ impl<A: DistributedActor> Reserved<A> {
     /// If the reservation has been ended, this drops `actor` without running its hooks.
     pub fn spawn(self, actor: A) {
         let Some(cell) = self.reservation.take() else { return };
-        if !cell.mailbox.takes_input() {
+        if has_to_end(&cell) {
             return cell.finish(None, Terminated::Stopped);
         }
         let state = TypedActor::state(actor, Context::of_cell(&cell));
@@ -67,6 +68,11 @@ impl<A: Callable> fmt::Debug for Reserved<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Reserved").finish_non_exhaustive()
     }
+}
+
+/// Returns `true` if a reserved actor was asked to stop, and has nothing to run first.
+fn has_to_end<S: ActorSystem>(cell: &ActorCell<S>) -> bool {
+    cell.mailbox.is_stopping() || (!cell.mailbox.takes_input() && !cell.has_queued_call())
 }
 
 /// Stands for the holder of a state that does not exist yet. To its mailbox, the actor is busy.
@@ -102,7 +108,7 @@ impl<S: ActorSystem> Reservation<S> {
     /// The lock is held meanwhile. Otherwise the actor could be spawned, and this would replace the waker of its method.
     fn poll_stopped(&self, ends_at_shutdown: bool, waker: &Waker) -> Poll<()> {
         let is_stopped = lock(&self.cell).as_ref().is_none_or(|cell| {
-            cell.mailbox.poll_stop_now(waker) || !cell.mailbox.takes_input() || (ends_at_shutdown && cell.is_draining())
+            cell.mailbox.poll_stop_now(waker) || has_to_end(cell) || (ends_at_shutdown && cell.is_draining())
         });
         if is_stopped { Poll::Ready(()) } else { Poll::Pending }
     }

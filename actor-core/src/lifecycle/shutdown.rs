@@ -260,7 +260,7 @@ impl<S: ActorSystem> Shutdown<S> {
                 let with_hooks = running.iter().filter(|actor| actor.has_on_stop());
                 awaited.extend(with_hooks.map(|actor| actor.0.id.clone()));
                 if let Some(statistics) = system.statistics() {
-                    statistics.abandoned.abort();
+                    statistics.hanging.abort_abandoned();
                 }
                 let ends = if round == 0 { steps.beside_first_hooks() } else { Vec::new() };
                 let has_stopped = stop_with_hooks(steps, running, ends, deadline, settings).await;

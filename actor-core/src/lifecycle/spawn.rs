@@ -99,7 +99,7 @@ impl<S: ActorSystem> AssignedId<S> {
         let core = CellCore::new(id, system);
         // `init` may have spawned children before there was a cell. A shutdown finds them through the cell.
         if let Some(shared) = shared.get().filter(|shared| shared.has_children()) {
-            core.show_children(shared);
+            core.show_context(shared);
         }
         core
     }
@@ -223,7 +223,7 @@ impl<A: ?Sized + Callable> Context<A> {
             && self.shared().keep_child(local.erase())
             && let Some(me) = self.me.0.upgrade()
         {
-            me.show_children(self.shared());
+            me.show_context(self.shared());
         }
         child
     }

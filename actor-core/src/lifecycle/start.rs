@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use super::construct::{Construction, for_caller};
 use crate::{
     ActorRef, ActorSystem, Arguments, BoxFuture, CallError, Callable, CodecError, Constructor, DecodeContext,
-    DecoderOf, DistributedActor, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never, RemoteCall, Reply,
-    RequirementOf, Started, SystemError,
+    DecoderOf, DistributedActor, ExitReason, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never,
+    RemoteCall, Reply, RequirementOf, Started, SystemError,
     call::CallOptions,
     context::header::Header,
     system::{constructor::constructor_types, stream_arguments::Parameters},
@@ -244,6 +244,13 @@ pub trait SpawnSystem: ActorSystem {
     /// Nothing that the shutdown would have to end may begin then.
     fn is_shutting_down(&self) -> bool {
         false
+    }
+
+    /// Reports that a topmost supervisor has failed, and that the program does not watch it. The default does nothing.
+    ///
+    /// Returns a function that withdraws the report. It is called if the program asks for the tree's end later.
+    fn report_failed_tree(&self, _reason: &ExitReason) -> Box<dyn FnOnce() + Send> {
+        Box::new(|| ())
     }
 
     /// Returns a decoder for an invocation that was recorded here, as if another node had received it.

@@ -32,6 +32,10 @@ impl StartGate {
         self.may_start.set();
     }
 
+    pub(crate) fn is_open(&self) -> bool {
+        self.may_take_calls.is_set()
+    }
+
     /// Creates the first job of an actor, which starts it and ends when it may take calls.
     pub(crate) fn job<A: DistributedActor>(self: Arc<Self>) -> Box<Job<A::System>> {
         unattended(move |actor: &mut A, context| {

@@ -35,8 +35,13 @@ impl<A: ?Sized + Callable> Context<A> {
     ///
     #[doc = include_str!("../examples/tasks.md")]
     pub fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) -> CancelToken {
+        self.spawn_task_with(CancelToken::new(), Box::pin(task))
+    }
+
+    /// Spawns a [task](Self::spawn_task) that `token` cancels, and returns that token.
+    pub(super) fn spawn_task_with(&self, token: CancelToken, task: BoxFuture<'static, ()>) -> CancelToken {
         // Without a runtime the task is dropped.
-        self.shared().own(Box::pin(task), &|task| drop(self.system().execute(task)))
+        self.shared().own(token, task, &|task| drop(self.system().execute(task)))
     }
 
     /// Spawns a task for the actor's main work. The actor ends when the work does.
@@ -78,15 +83,20 @@ impl<A: ?Sized + Callable> Context<A> {
                 }
             }
         });
-        self.shared().own(work, &|task| drop(self.system().execute(Box::pin(MainTask::new(self.system(), task)))))
+        let spawn = |task| drop(self.system().execute(Box::pin(MainTask::new(self.system(), task))));
+        self.shared().own(CancelToken::new(), work, &spawn)
     }
 }
 
 impl<S: ActorSystem> SharedContext<S> {
-    /// Lets `spawn` run a future as a task that ends with the state. Returns a token that ends it earlier.
-    fn own(&self, future: BoxFuture<'static, ()>, spawn: &dyn Fn(BoxFuture<'static, ()>)) -> CancelToken {
+    /// Lets `spawn` run a future as a task that ends with the state. Returns `token`, which ends it earlier.
+    fn own(
+        &self,
+        token: CancelToken,
+        future: BoxFuture<'static, ()>,
+        spawn: &dyn Fn(BoxFuture<'static, ()>),
+    ) -> CancelToken {
         note_sent();
-        let token = CancelToken::new();
         let mut tokens = lock(&self.tokens);
         let ended = CancelOnDrop(token.clone());
         // The main work has a context of its own, which it may still use while the state ends.

@@ -9,10 +9,10 @@ use std::{
 
 use actor_wire::{Instant, after, lock, now};
 
-use super::inputs::Input;
+use super::{inputs::Input, owed_input::OwedInput};
 use crate::{
     ActorRef, ActorSystem, Call, CancelToken, Context, DistributedActor, Local, Method, call::CallOptions,
-    cell::OnFailure, context::cancel::Latch, later,
+    cell::OnFailure, context::cancel::Latch, later, system::instance::info_of,
 };
 
 /// Delayed or periodic work of an actor.
@@ -39,14 +39,26 @@ impl<A: DistributedActor> Context<A> {
     ///
     /// The call and the timer behave as described for [`pipe`](Self::pipe).
     ///
+    /// # Panics
+    /// In an entity, outside `#[on_start]`, if `delay` is longer than the time after which an idle entity is unloaded. Use
+    /// [`remind`](Self::remind) there, which is saved with the state.
+    ///
     #[doc = include_str!("../examples/call_every.md")]
+    #[track_caller]
     pub fn call_after<M: Method<A>>(
         &self,
         delay: Duration,
         call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static,
     ) -> Timer {
-        let mut call = Some(call);
-        self.timer(delay, None, move |input| input.call(call.take()?))
+        let token = CancelToken::new();
+        let mut parts = Some((call, OwedInput::of(&self.me.0, info_of!(M, A).name(), delay, &token)));
+        self.timer(token, delay, None, move |input| {
+            let (call, owed) = parts.take()?;
+            input.call(|me| {
+                owed.settle();
+                call(me)
+            })
+        })
     }
 
     /// Calls a method of this actor once every `period`. The first call is one period from now.
@@ -60,17 +72,26 @@ impl<A: DistributedActor> Context<A> {
         period: Duration,
         mut call: impl FnMut(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static,
     ) -> Timer {
-        self.timer(period, Some(period), move |input| input.call(&mut call))
+        self.timer(CancelToken::new(), period, Some(period), move |input| input.call(&mut call))
     }
 
     /// Runs `run` on the actor's state after `delay`, when the actor's turn comes.
     ///
     /// The usual timer is [`call_after`](Self::call_after). This one behaves alike, for a small change that needs no method.
     ///
+    /// # Panics
+    /// As `call_after` does.
+    ///
     #[doc = include_str!("../examples/after.md")]
+    #[track_caller]
     pub fn after(&self, delay: Duration, run: impl FnOnce(&mut A, &Context<A>) + Send + 'static) -> Timer {
-        let mut run = Some(run);
-        self.timer(delay, None, move |input| run_on_state(input, run.take()?))
+        let token = CancelToken::new();
+        let owed = OwedInput::of(&self.me.0, "after", delay, &token);
+        let mut run = Some(move |actor: &mut A, context: &Self| {
+            owed.settle();
+            run(actor, context);
+        });
+        self.timer(token, delay, None, move |input| run_on_state(input, run.take()?))
     }
 
     /// Runs `run` on the actor's state once every `period`. The first run is one period from now.
@@ -80,7 +101,7 @@ impl<A: DistributedActor> Context<A> {
     #[doc = include_str!("../examples/every.md")]
     pub fn every(&self, period: Duration, run: impl FnMut(&mut A, &Context<A>) + Send + 'static) -> Timer {
         let run = Arc::new(Mutex::new(run));
-        self.timer(period, Some(period), move |input| {
+        self.timer(CancelToken::new(), period, Some(period), move |input| {
             let run = run.clone();
             run_on_state(input, move |actor: &mut A, context| lock(&run)(actor, context))
         })
@@ -90,6 +111,7 @@ impl<A: DistributedActor> Context<A> {
     /// latch for its end, or `None` to end the timer. The task waits for that latch, so only one job is pending.
     fn timer(
         &self,
+        token: CancelToken,
         delay: Duration,
         period: Option<Duration>,
         mut tick: impl FnMut(&Arc<Input<A::System>>) -> Option<Arc<Latch>> + Send + 'static,
@@ -97,16 +119,19 @@ impl<A: DistributedActor> Context<A> {
         let repeats = period.is_some();
         let input = self.input(repeats);
         let mut at = after(delay);
-        Timer(self.spawn_task(input.clone().contain(Box::pin(async move {
-            loop {
-                input.core.system.sleep_until(at).await;
-                // The item is always there. `take` only ends or pauses the timer if the actor takes no input.
-                input.take(|_| Poll::Ready(())).await?;
-                tick(&input)?.wait().await;
-                // A timer without a period ends here.
-                at = next_tick(at, period?);
-            }
-        }))))
+        Timer(self.spawn_task_with(
+            token,
+            input.clone().contain(Box::pin(async move {
+                loop {
+                    input.core.system.sleep_until(at).await;
+                    // The item is always there. `take` only ends or pauses the timer if the actor takes no input.
+                    input.take(|_| Poll::Ready(())).await?;
+                    tick(&input)?.wait().await;
+                    // A timer without a period ends here.
+                    at = next_tick(at, period?);
+                }
+            })),
+        ))
     }
 }
 

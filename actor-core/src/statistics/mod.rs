@@ -7,13 +7,13 @@
 //! | which types of actors call which others | `flows.rs` |
 //! | the latest failures and exits | `recent.rs` |
 //! | what actors and supervisors are doing | `actor_state.rs`, `supervisors.rs` |
-//! | overloaded actors, and methods whose callers have left | `overloads.rs`, `abandoned_calls.rs` |
+//! | overloaded actors, and methods that hang | `overloads.rs`, `hanging_calls.rs` |
 
-pub(crate) mod abandoned_calls;
 pub(crate) mod actor_state;
 mod durations;
 mod errors;
 mod flows;
+pub(crate) mod hanging_calls;
 mod latency;
 pub(crate) mod overloads;
 mod recent;
@@ -42,13 +42,14 @@ use self::{
 };
 use crate::{
     ErrorType, ExitReason, LogLimit, MethodInfo, NodeId, OneLine, SystemError,
-    statistics::{abandoned_calls::AbandonedCalls, overloads::Overloads},
+    statistics::{hanging_calls::HangingCalls, overloads::Overloads},
 };
 
 pub(crate) use self::flows::CallOrigin;
 pub use self::{
     durations::DurationTotals,
     flows::{Calling, FlowTotals},
+    hanging_calls::HangingMethod,
     latency::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured},
     recent::{ExitEvent, FailureEvent, Shown},
     supervisors::{ChildReport, DescribeSupervisor, SupervisorReport, Supervisors},
@@ -84,7 +85,8 @@ pub struct Statistics {
     pub(crate) overloads: Overloads,
     /// Replies whose callers had given up.
     late_replies: AtomicU64,
-    pub(crate) abandoned: AbandonedCalls,
+    pub(crate) hanging: HangingCalls,
+    pub(crate) skipped_hook_lines: LogLimit,
     begun: Instant,
     /// Milliseconds after `begun` until which errors of methods are recorded.
     watched_until: AtomicU64,
@@ -130,6 +132,12 @@ impl Statistics {
             Some(table) => (table.entry(method, side), true),
             None => (self.shared().entry(method, side), false),
         }
+    }
+
+    /// Returns the running methods that seem to hang, and that the runtime does not drop. No caller waits for them any more.
+    #[must_use]
+    pub fn hanging_methods(&self) -> Vec<HangingMethod> {
+        self.hanging.describe()
     }
 
     /// Counts a reply that was dropped, because its caller had given up.
@@ -505,7 +513,8 @@ impl Default for Statistics {
             supervisors: Supervisors::default(),
             overloads: Overloads::default(),
             late_replies: AtomicU64::new(0),
-            abandoned: AbandonedCalls::default(),
+            hanging: HangingCalls::default(),
+            skipped_hook_lines: LogLimit::default(),
             begun: now(),
             watched_until: AtomicU64::new(0),
         }

@@ -19,7 +19,7 @@ use crate::{
     EncodeBuffer, Entry, Hold, InvocationEncoder, Never, Postcard, Proxy, Settings, SystemError, Target, WeakAnyLocal,
     WeakLocal,
     cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, Counted, Remains, options::CellOptions},
-    system::{SharedContext, abilities},
+    system::{SharedContext, StopHookForm, abilities},
 };
 
 /// Passes the `request` of another system's [`remote_pull`](ActorSystem::remote_pull) to the local actor that it was sent to.
@@ -93,7 +93,8 @@ impl<S: ActorSystem> StreamEnd<S> {
         protocols: no_protocols,
         begin_message: None,
         on_stop: None,
-        stops_always: false,
+        stop_hook: StopHookForm::PLAIN,
+        has_on_start: false,
         completes: None,
         has_conditions: false,
         is_reentrant: false,

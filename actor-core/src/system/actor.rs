@@ -105,9 +105,9 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     /// `true` if the actor has a method under `#[on_stop]`.
     #[doc(hidden)]
     const HAS_ON_STOP: bool = false;
-    /// `true` if that is under `#[on_stop(always)]`.
+    /// How that method is declared.
     #[doc(hidden)]
-    const STOPS_ALWAYS: bool = false;
+    const STOP_HOOK: StopHookForm = StopHookForm::PLAIN;
 
     /// `true` if the actor has a method under `#[on_reminder]`.
     #[doc(hidden)]
@@ -169,6 +169,21 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     ) -> impl Future<Output = ()> + Send + 'a {
         std::future::ready(())
     }
+}
+
+/// How a method under `#[on_stop]` is declared.
+#[derive(Debug, Clone, Copy)]
+pub struct StopHookForm {
+    /// `true` under `#[on_stop(always)]`.
+    pub is_always: bool,
+    /// `true` for an `async fn`.
+    pub is_async: bool,
+    /// `true` if it takes `&mut self`.
+    pub is_exclusive: bool,
+}
+
+impl StopHookForm {
+    pub(crate) const PLAIN: Self = Self { is_always: false, is_async: false, is_exclusive: false };
 }
 
 /// Adds an actor's implementations of protocols to a list.

@@ -7,7 +7,7 @@ use std::{
 
 use actor_wire::lock;
 
-use super::SharedContext;
+use super::{HookStage, SharedContext};
 use crate::{
     ActorSystem, AnyLocal, CallScope, Callable, Context, Exit, ExitReason, IdOf, MethodInfo, WeakLocal,
     cell::{ActorCell, enqueue::Stop},
@@ -110,7 +110,8 @@ impl<S: ActorSystem> Default for SharedContext<S> {
         Self {
             children: Mutex::default(),
             exit: Mutex::default(),
-            stop_hook: OnceLock::new(),
+            hook_stage: Mutex::default(),
+            main_backlog: OnceLock::new(),
             wants_restart: Mutex::default(),
             tokens: Mutex::new(Some(Vec::new())),
             tasks: Cohort::default(),
@@ -134,8 +135,12 @@ impl<S: ActorSystem> SharedContext<S> {
         self.ties.get().is_some() || lock(&self.tokens).as_ref().is_some_and(|tokens| !tokens.is_empty())
     }
 
-    pub(crate) fn has_run_stop_hook(&self) -> bool {
-        self.stop_hook.get().is_some()
+    pub(crate) fn hook_stage(&self) -> HookStage {
+        *lock(&self.hook_stage)
+    }
+
+    pub(crate) fn set_hook_stage(&self, stage: HookStage) {
+        *lock(&self.hook_stage) = stage;
     }
 
     pub(crate) fn has_children(&self) -> bool {
@@ -149,8 +154,9 @@ impl<S: ActorSystem> SharedContext<S> {
     /// Cancels all tasks of the state. Taking the list also marks the state as ended, so that no further task starts.
     fn cancel_tasks(&self) {
         let tokens = lock(&self.tokens).take();
-        for token in tokens.iter().flatten() {
-            token.cancel();
+        // A task can tell this from a cancellation by the program.
+        for token in tokens.iter().flatten().filter(|token| !token.is_cancelled()) {
+            token.abort();
         }
     }
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
+    ActorSystem, BoxFuture, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
     cell::{ActorCell, Counted, ViewOf, ties::Ties},
     scheduler::{actor_runtime::ActorRuntime, cohort::Cohort},
     system::target::ReferenceOptions,
@@ -62,8 +62,10 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     pub(crate) children: Mutex<Vec<AnyLocal<S>>>,
     /// The exit reason, if the actor ends itself.
     pub(crate) exit: Mutex<Option<ExitReason>>,
-    /// Set when the method under `#[on_stop]` begins.
-    pub(crate) stop_hook: OnceLock<()>,
+    /// Kept only for an actor with a method under `#[on_stop]`.
+    pub(crate) hook_stage: Mutex<HookStage>,
+    /// See [`await_backlog_at_end`](crate::await_backlog_at_end).
+    pub(crate) main_backlog: OnceLock<Box<MainBacklog>>,
     /// The last value passed to `want_restart`.
     pub(crate) wants_restart: Mutex<Option<bool>>,
     /// The tokens of the actor's tasks. `None` once the state has ended.
@@ -76,6 +78,21 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     /// What only the contexts of entities have.
     pub(crate) entity: OnceLock<Box<dyn Any + Send + Sync>>,
 }
+
+/// How far a state has come, for its stop hook.
+#[derive(Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum HookStage {
+    /// No start hook has returned.
+    #[default]
+    Unstarted,
+    Started,
+    /// The stop hook has been polled.
+    Begun,
+    /// The stop hook has returned, has panicked, or has run out of time.
+    Over,
+}
+
+type MainBacklog = dyn Fn() -> Option<BoxFuture<'static, ()>> + Send + Sync;
 
 /// The actor that a proxy calls: its id, its system and, if it lives in this process, its local handle.
 pub struct Target<A: ?Sized + Callable>(pub(crate) TargetPlace<A>);

@@ -52,6 +52,9 @@ pub trait Internals<S: ActorSystem> {
     /// Returns `true` if the node has stopped its actors because its last handle was dropped. Errors then say so.
     fn was_dropped(&self) -> bool;
 
+    /// Returns `true` if the program has closed the node, or its shutdown has stopped all actors.
+    fn was_closed(&self) -> bool;
+
     /// Returns `true` if the node's runtime has ended before the node. All its timers then complete at once.
     fn has_lost_runtime(&self) -> bool;
 

@@ -66,7 +66,9 @@ impl RemoteCall {
         let Self { deadline, parent, trace, once, rest, .. } = self;
         let deadline = if timeout < FOR_EVER { deadline.checked_sub(overtime) } else { None };
         let mut header = Header { timeout, deadline, parent, ..rest };
-        header.set_overtime(overtime);
+        if header.has_overtime {
+            header.set_overtime(overtime);
+        }
         if header.rare.is_some() || trace.is_some() || once.is_some() {
             header.with_rare(|rare| {
                 rare.trace = trace;
@@ -81,7 +83,7 @@ impl RemoteCall {
     /// A [`CallHeader`] contains it.
     #[must_use]
     pub fn time_to_begin(&self) -> Duration {
-        if self.rest.overtime_ms == 0 { self.timeout } else { self.timeout.min(self.rest.timeout) }
+        if self.rest.has_overtime { self.timeout.min(self.rest.timeout) } else { self.timeout }
     }
 
     /// Returns what the callee's system has to know about this call, with the types of the caller's version of `method`.

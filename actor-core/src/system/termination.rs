@@ -4,13 +4,18 @@ use std::{
     fmt,
     future::poll_fn,
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
 use actor_wire::now_or_never;
 
 use super::{abilities, internals};
-use crate::{ActorSystem, AnyLocal, BoxFuture, Callable, StopTime, Target, Terminated, cell::Counted};
+use crate::{
+    ActorSystem, AnyLocal, BoxFuture, Callable, StopTime, Target, Terminated,
+    cell::Counted,
+    context::{wait_recording::await_end, waits::Waits},
+};
 
 /// Waits for the end of an actor. May be polled again after that.
 pub(crate) enum Ended<F> {
@@ -38,7 +43,11 @@ pub(crate) fn stop_remote<A: ?Sized + Callable>(target: &Target<A>, time: StopTi
     }
     // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
     let ended = watched(target);
-    ended.unless_refused(abilities::request_stop(target.system(), target.id(), time))
+    let ended = ended.unless_refused(abilities::request_stop(target.system(), target.id(), time));
+    // Its queued calls may call the waiting actor back, which then has to recognize them.
+    let waits = Arc::<Waits>::default();
+    waits.name.get_or_init(|| target.id().to_string());
+    Termination { ended: Ended::Waiting(Box::pin(await_end(waits, || true, ended))) }
 }
 
 /// Watches a remote actor from now on. Polls the future once, because a system begins to watch at the first poll.

@@ -51,15 +51,13 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
         HookEvent::Terminated => quote!(, __who: #support::IdOf<Self>, __how: #support::Terminated,),
         HookEvent::Reminder => quote!(, __name: &'__call ::core::primitive::str,),
     };
-    let mut flags = match hook.event {
+    let flags = match hook.event {
         HookEvent::Start => vec![quote!(HAS_ON_START)],
         HookEvent::Stop => vec![quote!(HAS_ON_STOP)],
         HookEvent::Terminated => Vec::new(),
         HookEvent::Reminder => vec![quote!(HAS_ON_REMINDER)],
     };
-    if hook.is_always {
-        flags.push(quote!(STOPS_ALWAYS));
-    }
+    let form = if hook.event == HookEvent::Stop { stop_hook_form(common, hook) } else { TokenStream::new() };
     let mut output = quote!(());
     if hook.event == HookEvent::Start {
         let outcome = tokens::located(quote!(#support::StartOutcome::outcome), user_span);
@@ -69,9 +67,19 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
     let future = future(&output, user_span, user_span);
     quote! {
         #(const #flags: ::core::primitive::bool = true;)*
+        #form
         fn #name<'__call>(&'__call mut self, __context: &'__call #support::Context<Self> #parameters) -> #future {
             async move { #call }
         }
+    }
+}
+
+fn stop_hook_form(common: &Common<'_>, hook: &Hook) -> TokenStream {
+    let Common { support, .. } = common;
+    let Hook { is_always, asynchronous, is_exclusive, .. } = hook;
+    quote! {
+        const STOP_HOOK: #support::StopHookForm =
+            #support::StopHookForm { is_always: #is_always, is_async: #asynchronous, is_exclusive: #is_exclusive };
     }
 }
 

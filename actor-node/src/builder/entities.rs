@@ -33,7 +33,8 @@ impl NodeBuilder {
     /// fails if a [change of its fields](EntityOptions#changes-of-the-type) would lose stored values.
     ///
     /// The type's state is created with `Default` and stored with serde. A method with `&mut self` replies when its
-    /// change is durable. A method with `&self` writes nothing.
+    /// change is durable. A method with `&self` writes nothing. Nothing is saved after the method under `#[on_stop]`, so the start
+    /// fails if that takes `&mut self`.
     ///
     /// In a cluster, the members that host the type share its entities. They must open the same store: see
     /// [below](#hosts-with-different-stores).
@@ -101,6 +102,7 @@ impl NodeBuilder {
             stated_kind,
             former_kind,
             is_reentrant: A::IS_REENTRANT,
+            has_exclusive_stop_hook: A::STOP_HOOK.is_exclusive,
             guests,
             host,
         });

@@ -355,8 +355,8 @@ impl NodeBuilder {
 
     /// Lets all methods of this node's actors run to their end, however long that takes.
     ///
-    /// By default, a `&self` method is dropped if it still runs three [`call_timeout`](Self::call_timeout)s after its remote caller
-    /// has left, and a shutdown cancels the calls of peers after its drain time. This turns both off. A method or actor that is
+    /// By default, a `&self` method is dropped if it still runs three [`call_timeout`](Self::call_timeout)s after its caller's own
+    /// timeout, and a shutdown cancels the calls of peers after its drain time. This turns both off. A method or actor that is
     /// marked `cancellable` keeps its own choice.
     #[must_use]
     pub fn complete(mut self) -> Self {

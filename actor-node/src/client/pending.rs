@@ -200,7 +200,7 @@ fn outgoing<'a>(
         method: MethodKey { hash: method.hash(), name: method.name(), signature: method.signature(), structure },
         deadline: header.end(),
         timeout: header.timeout,
-        overtime_ms: header.overtime_ms,
+        overtime_ms: header.overtime_ms(),
         trace: header.trace().map(|trace| trace.to_bytes()),
         chain,
     }

@@ -3,10 +3,7 @@
 //! A value that was set for a call is meant for its callee. An inherited one comes from another caller, and may be its secret.
 
 use actor_core::{Header, OnceId};
-use actor_wire::{
-    RareFields,
-    forms::{self, Chain, USER},
-};
+use actor_wire::forms::USER;
 
 use crate::node::PeerLink;
 
@@ -28,7 +25,7 @@ impl PeerLink {
             chain.metadata.clear();
         }
         chain.metadata.retain(|(key, _)| *key != OnceId::OWNER);
-        encode(&chain, header)
+        header.encode_with(Some(chain))
     }
 
     /// Encodes the chain of a call without the credentials that it inherits, if it has any and the server may be untrusted.
@@ -51,9 +48,5 @@ fn without_inherited_secrets(header: &Header) -> Option<Vec<u8>> {
     }
     let mut chain = parent.to_chain();
     chain.metadata.retain(|(key, _)| !secrets.contains(key));
-    Some(encode(&chain, header))
-}
-
-fn encode(chain: &Chain<'_>, header: &Header) -> Vec<u8> {
-    forms::encode_chain(Some(chain), header.rare.as_deref().unwrap_or(&RareFields::default()), header.is_follow_up)
+    Some(header.encode_with(Some(chain)))
 }

@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 
 use super::shared_session::{Outbox, SentBy};
 use crate::{
-    node::{Inner, PeerLink},
+    node::{Inner, NodeStage, PeerLink},
     protocol::{CloseReason, Goodbye},
     waiting::wait_for,
 };
@@ -40,6 +40,13 @@ pub(crate) struct ConnectionEnd {
 impl PeerLink {
     /// Ends the link for the given reason.
     pub(crate) fn end(self: &Arc<Self>, why: &CloseReason) {
+        let has_stalled = matches!(
+            why,
+            CloseReason::Silent { .. } | CloseReason::WriteStalled { .. } | CloseReason::MessageStalled { .. }
+        );
+        if has_stalled && self.inner.stage() != NodeStage::Running && !self.is_closed() {
+            self.warn_of_unclosed_peer();
+        }
         // However the peer answers the goodbye of a shutdown, that goodbye is the cause.
         let left = CloseReason::OwnGoodbye(Goodbye::ShuttingDown);
         let why = if !why.has_peer_ended() && self.session.peek(Session::has_left) { &left } else { why };

@@ -26,7 +26,7 @@ const ROUND_TRIP_POLLS: Pauses = Pauses::new(Duration::from_millis(1), Duration:
 const GOODBYE_POLL: Duration = Duration::from_millis(1);
 /// Time to find such a moment. Afterwards, the peers have at least as long to close their connections.
 const GOODBYE_TIME: Duration = Duration::from_millis(100);
-/// After the goodbye, the node stops waiting for peers that send nothing for this long.
+/// After the goodbye, the node stops waiting for peers that send nothing for this long, unless they have sent messages before.
 const QUIET_TIME_MAX: Duration = Duration::from_secs(1);
 /// The longest round trip that a goodbye is given after the drain time.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
@@ -34,6 +34,19 @@ const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 const REPORT_TIME_MAX: Duration = Duration::from_millis(300);
 
 impl PeerLink {
+    /// Logs that a shutdown gives up a peer which has sent messages.
+    pub(super) fn warn_of_unclosed_peer(&self) {
+        if self.has_had_cast.load(Ordering::Relaxed)
+            && let Some(line) = self.inner.abandoned_lines.admit((self.peer, "goodbye"))
+        {
+            tracing::warn!(
+                peer = %self.peer,
+                skipped = line.skipped,
+                "the shutdown ends although a peer has not closed its connection, so its latest one-way messages may be lost"
+            );
+        }
+    }
+
     /// Waits for a round trip, or until the link is closed. All that the peer has written before its answer has then arrived,
     /// and so has all that this node has written so far.
     pub(crate) async fn round_trip(&self) {
@@ -159,12 +172,16 @@ pub(crate) async fn part(links: &[Arc<PeerLink>], deadline: Instant) {
                 link.gone().await;
             }
         });
-        if all_gone.await.is_ok() || until == deadline || received() == before {
+        // A stalled network may still hold messages of a peer, which takes the goodbye to mean that they were run or reported.
+        let may_get_messages =
+            || links.iter().any(|link| link.has_had_cast.load(Ordering::Relaxed) && !link.is_closed());
+        if all_gone.await.is_ok() || until == deadline || (received() == before && !may_get_messages()) {
             break;
         }
     }
     for link in links {
         if !link.is_closed() {
+            link.warn_of_unclosed_peer();
             link.close(&CloseReason::OwnGoodbye(Goodbye::ShuttingDown));
         }
         link.abort();

@@ -478,7 +478,8 @@ impl Node {
     /// - **New calls** are refused as soon as the last messages to the node's services have arrived. A client that has ever sent
     ///   messages to a service or an entity may have more of them queued behind its calls. If it falls silent while it is making
     ///   calls, the node waits until its connection ends.
-    /// - **Accepted work** includes the messages that it sends on, through a chain of at least 32 actors. Inputs stop, but a single
+    /// - **Accepted work** includes the messages that it sends on, through a chain of at least 32 actors, and the messages of
+    ///   processes. Inputs stop, but a single
     ///   timer or future still delivers while a delegated reply is pending.
     /// - **Stop hooks** begin with those of actors that have lost their last reference. The hooks of children run side by side.
     ///   Unsupervised actors without a hook serve calls and messages until all hooks have ended. If an actor is still running a
@@ -488,10 +489,9 @@ impl Node {
     /// - **Confirmations** get the rest of the drain time, and at least 1 s after the hooks. The node connects to peers if it has to.
     /// - **Watchers** get `Stopped` also if their watch or link was under way when the shutdown began. They get `NodeLost` for a watch
     ///   that arrives after the goodbye, after `close`, and for an actor that blocks its thread for more than a second.
-    /// - **After the goodbye,** the node reads on for the rest of the drain time, and at least 1 s. That ends early when no peer has
-    ///   sent anything for 1 s. A peer gets no further second if it has sent no one-way message on its connection, and has owed its
-    ///   confirmation for 1 s. Later messages are lost without a report. That can happen if the network delays the goodbye and a
-    ///   message by a second in all, or if an actor that blocks its thread uses up that second.
+    /// - **After the goodbye,** the node reads on for the rest of the drain time, and at least 1 s. If a peer that has sent
+    ///   one-way messages has not closed its connection by then, the node logs that its later ones may be lost. The wait for other
+    ///   peers ends when they have sent nothing for 1 s, or have owed their confirmation for 1 s.
     /// - **The threads of a cluster member** end when the last clone of the node is dropped.
     ///
     /// # Cancel safety

@@ -14,7 +14,7 @@ use std::{
 
 use actor_core::{
     __intercept::Interceptors, ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, LogLimit, NodeId,
-    OnceNumbers, Permit, Settings, Statistics, SystemError, catch_panic,
+    OnceNumbers, Permit, Settings, Statistics, SystemError, WeakAnyLocal, catch_panic,
 };
 use actor_transport::Address;
 use actor_wire::{compression::Compression, conceal_addresses_if};
@@ -144,8 +144,24 @@ impl Inner {
     }
 
     /// Starts the task by which the node notices the end of its runtime.
-    pub(crate) fn start_sentinel(&self) {
-        self.sentinel.get_or_init(|| self.runtimes.run(Box::pin(std::future::pending())).abort_handle());
+    pub(crate) fn start_sentinel(self: &Arc<Self>) {
+        let at_end = DropGuard::new(Arc::downgrade(self), |node| {
+            if let Some(node) = node.upgrade().filter(|node| node.stage() != NodeStage::Closed) {
+                node.stop_actors_with_hooks();
+            }
+        });
+        let sentinel = self.runtimes.run(Box::pin(async move {
+            let _at_end = at_end;
+            std::future::pending().await
+        }));
+        self.sentinel.get_or_init(|| sentinel.abort_handle());
+    }
+
+    /// Lets the stop hooks run although the runtime has ended. The node itself may never be dropped, as when an actor holds it.
+    fn stop_actors_with_hooks(&self) {
+        let mut actors: Vec<_> = self.actors.steps().flatten().map(|(_, actor)| actor).collect();
+        actors.retain(|actor| actor.visit(AnyLocal::has_on_stop) == Some(true));
+        WeakAnyLocal::stop_all_now(&actors);
     }
 
     /// Returns `true` if the node's runtime has ended before the node.

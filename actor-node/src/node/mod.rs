@@ -167,7 +167,7 @@ pub(crate) struct Inner {
     /// Each task that delivers or reports a message has a clone.
     pub(crate) deliveries: Arc<()>,
     pub(crate) dead_letters: AtomicU64,
-    /// Limits the warnings of `link/abandoned.rs`.
+    /// Limits the warnings of `link/abandoned.rs` and `link/leaving.rs`.
     pub(crate) abandoned_lines: LogLimit,
     pub(crate) on_dead_letter: Option<OnDeadLetter>,
     pub(crate) extensions: Extensions,

@@ -13,7 +13,7 @@ use actor_core::{
 };
 use actor_wire::Instant;
 
-use super::Node;
+use super::{Node, NodeStage};
 use crate::{
     client::request::Request,
     message::{
@@ -251,6 +251,10 @@ impl Internals<Self> for Node {
 
     fn was_dropped(&self) -> bool {
         self.inner.was_dropped.load(Ordering::Relaxed)
+    }
+
+    fn was_closed(&self) -> bool {
+        self.inner.stage() == NodeStage::Closed && !self.was_dropped()
     }
 
     fn has_lost_runtime(&self) -> bool {

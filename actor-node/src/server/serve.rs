@@ -197,13 +197,11 @@ fn read_header(
     header.parent = link.caller().cloned();
     if let Some(ancestry) = ancestry {
         let trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes);
-        let decoded = header.decode_chain(&ancestry.chain, trace, |chain, rare| link.correct_claims(chain, rare));
+        let overtime_max = link.inner.limits.call_deadline_max;
+        let decoded =
+            header.decode_chain(&ancestry.chain, trace, overtime_max, |chain, rare| link.correct_claims(chain, rare));
         if let Err(why) = decoded {
             return Err(SystemError::BadArguments { method: "the chain of calls".into(), why: why.to_string().into() });
-        }
-        // Only the caller knows the own timeout of a nested call, and cancels the call then.
-        if header.is_nested() {
-            header.set_overtime(link.inner.limits.call_deadline_max);
         }
     }
     Ok(header)

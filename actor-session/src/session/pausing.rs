@@ -57,6 +57,12 @@ impl Session {
         }
     }
 
+    /// Returns the actors for which the peer has been told to hold back its casts, and the calls behind them.
+    #[must_use]
+    pub fn paused_actors(&self) -> Vec<u64> {
+        self.backlogs.as_ref().map(Backlogs::paused).unwrap_or_default()
+    }
+
     /// Returns how much credit the peer has got back in advance, for casts that have not been processed yet.
     #[inline]
     pub(super) fn advanced(&self) -> Load {

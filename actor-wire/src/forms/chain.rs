@@ -5,6 +5,10 @@
 //!
 //! A credential stands before the list, behind a byte 0. An empty list is that byte alone, so more bytes behind a 0 are a
 //! credential. The mark of a follow-up stands before all that.
+//!
+//! What only a nested call has follows the list, where a node of version 0.2.0 does not look.
+
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +50,17 @@ pub struct Chain<'a> {
     pub calls: Vec<ChainLink>,
     /// The keys with their values.
     pub metadata: Vec<(&'a str, &'a str)>,
+    /// Set if a method makes the call.
+    pub nested: Option<NestedCall>,
+}
+
+/// What the callee of a nested call has to know of the calling method.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct NestedCall {
+    /// The timeout that the call would have without the deadline that it inherits. It is rounded up to milliseconds.
+    pub own_timeout: Duration,
+    /// `true` if the request would be left half done without this call.
+    pub finishes_work: bool,
 }
 
 /// Returns the bytes of a chain.
@@ -83,6 +98,11 @@ pub fn encode_chain(parent: Option<&Chain<'_>>, rare: &RareFields, is_follow_up:
     if rare.is_json {
         put_link(&mut bytes, 0, "", ["", JSON]);
     }
+    if let Some(NestedCall { own_timeout, finishes_work }) = parent.and_then(|parent| parent.nested) {
+        put_number(&mut bytes, u64::try_from(own_timeout.as_micros().div_ceil(1000)).unwrap_or(u64::MAX));
+        // The mark of a follow-up says so already.
+        bytes.push(u8::from(finishes_work && !is_follow_up));
+    }
     bytes
 }
 
@@ -111,10 +131,10 @@ fn put_number(bytes: &mut Vec<u8>, mut number: u64) {
 #[allow(clippy::disallowed_methods, reason = "the links are not nested, and borrow their texts")]
 pub fn decode_chain<'a>(bytes: &'a [u8], rare: &mut RareFields) -> Result<Chain<'a>, CodecError> {
     let (credential, links) = split_credential(bytes);
-    let mut links: Vec<(u64, &str, &str)> = if links.is_empty() {
-        Vec::new()
+    let (mut links, rest): (Vec<(u64, &str, &str)>, _) = if links.is_empty() {
+        (Vec::new(), links)
     } else {
-        postcard::from_bytes(links).map_err(|_| CodecError::new("the chain of calls is damaged"))?
+        postcard::take_from_bytes(links).map_err(|_| CodecError::new("the chain of calls is damaged"))?
     };
     rare.credential = credential.and_then(|secret| str::from_utf8(secret).ok()).map(Credential::new);
     let mut take_last = |wanted: &str| links.pop_if(|(_, _, method)| *method == wanted);
@@ -122,6 +142,10 @@ pub fn decode_chain<'a>(bytes: &'a [u8], rare: &mut RareFields) -> Result<Chain<
     rare.once = take_last(ONCE).and_then(|(caller, numbers, _)| OnceId::of_link(caller, numbers));
     rare.is_live = take_last(LIVE).is_some();
     let mut chain = Chain::default();
+    if let Ok(((milliseconds, finishes_work), _)) = postcard::take_from_bytes::<(u64, bool)>(rest) {
+        let finishes_work = finishes_work || is_follow_up(bytes);
+        chain.nested = Some(NestedCall { own_timeout: Duration::from_millis(milliseconds), finishes_work });
+    }
     for (call, actor, method) in links {
         match method.strip_prefix(METADATA) {
             Some(key) => chain.metadata.push((key, actor)),
@@ -218,7 +242,7 @@ mod tests {
     use super::*;
 
     fn calls() -> Chain<'static> {
-        Chain { calls: vec![link(7, "a".into(), "m".into())], metadata: vec![("tenant", "north")] }
+        Chain { calls: vec![link(7, "a".into(), "m".into())], metadata: vec![("tenant", "north")], nested: None }
     }
 
     #[test]
@@ -226,7 +250,7 @@ mod tests {
         for length in [0, 118, 119, 127, 128, 16_383, 16_384] {
             let text = "x".repeat(length);
             let call = link(u64::MAX >> (length % 64), text.clone(), text.clone());
-            let chain = Chain { calls: vec![call.clone()], metadata: vec![(&text, &text)] };
+            let chain = Chain { calls: vec![call.clone()], metadata: vec![(&text, &text)], nested: None };
             let expected = postcard::to_vec(&vec![call, metadata_link(&text, &text)]).unwrap();
             assert_eq!(encode_chain(Some(&chain), &RareFields::default(), false), expected);
         }
@@ -259,6 +283,16 @@ mod tests {
             assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 32, bits == 0));
             assert_eq!((read, is_follow_up(&chain)), (written, bits & 16 != 0));
         }
+    }
+
+    #[test]
+    fn what_a_nested_call_adds_follows_the_links() {
+        let rare = RareFields { is_json: true, ..RareFields::default() };
+        let nested = NestedCall { own_timeout: Duration::from_millis(300), finishes_work: true };
+        let chain = Chain { nested: Some(nested), ..calls() };
+        let bytes = encode_chain(Some(&chain), &rare, false);
+        assert_eq!(bytes, [&encode_chain(Some(&calls()), &rare, false)[..], b"\xac\x02\x01"].concat());
+        assert_eq!(decode_chain(&bytes, &mut RareFields::default()).unwrap(), chain);
     }
 
     #[test]

@@ -7,17 +7,17 @@ use std::{
     fmt,
     future::{Future, poll_fn},
     ops::Deref,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll, ready},
 };
 
-use actor_core::{ActorId, BoxFuture, Context, has_budget};
+use actor_core::{ActorId, BoxFuture, Context, Outcome, has_budget};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    inbox::Inbox,
+    inbox::{Awaited, Inbox},
     letter::Letter,
-    mailbox::Mailbox,
+    mailbox::{Key, Mailbox},
     process::{Pid, Process, refuse},
     queues::Queues,
 };
@@ -32,11 +32,13 @@ pub struct Handle {
     queues: Queues,
     /// Empty between calls. It is swapped with the inbox's vector of messages, so both keep their allocations.
     arrived: Vec<Letter>,
+    /// The mailbox of the message that the process is working on.
+    current: Option<Key>,
 }
 
 impl Handle {
     pub(crate) fn new(context: Arc<Context<Process>>, inbox: Arc<Inbox>) -> Self {
-        Self { context, inbox, queues: Queues::default(), arrived: Vec::new() }
+        Self { context, inbox, queues: Queues::default(), arrived: Vec::new(), current: None }
     }
 
     /// Returns the pid of this process.
@@ -65,6 +67,7 @@ impl Handle {
                 None => ready!(self.poll_arrived(cx, mailbox)),
             };
             self.inbox.taken(length);
+            self.current = Some(mailbox.key);
             Poll::Ready(message)
         })
     }
@@ -74,7 +77,7 @@ impl Handle {
     /// A [`receive`](Self::receive) that waits for such a reply does not look at messages that arrived before the
     /// reference was made, if it is given the reference with [`since`](crate::Receive::since).
     pub fn reference(&mut self) -> Reference {
-        self.collect(None);
+        self.collect(None, Awaited::PartOfWork);
         Reference { process: *self.context.id(), number: self.queues.mark() }
     }
 
@@ -82,7 +85,8 @@ impl Handle {
     fn poll_arrived<T: 'static>(&mut self, cx: &mut TaskContext<'_>, mailbox: Mailbox<T>) -> Poll<(T, usize)> {
         let mut first = None;
         while first.is_none() {
-            if !self.inbox.collect(&mut self.arrived, Some(cx.waker())) {
+            if !self.inbox.collect(&mut self.arrived, Some(cx.waker()), Awaited::Work) {
+                self.current = None;
                 return Poll::Pending;
             }
             for letter in self.arrived.drain(..) {
@@ -105,6 +109,7 @@ impl Handle {
         &mut self,
         cx: &mut TaskContext<'_>,
         from: &mut u64,
+        awaited: Awaited,
         mut find: impl FnMut(&Queues, u64) -> Option<F>,
     ) -> Poll<F> {
         loop {
@@ -114,7 +119,7 @@ impl Handle {
                 }
                 *from = self.queues.next();
             }
-            if !self.collect(Some(cx)) {
+            if !self.collect(Some(cx), awaited) {
                 return Poll::Pending;
             }
         }
@@ -143,12 +148,16 @@ impl Handle {
     pub(crate) fn take<T: 'static>(&mut self, mailbox: Mailbox<T>, number: u64) -> Option<T> {
         let (message, length) = self.queues.take(mailbox, number)?;
         self.inbox.taken(length);
+        self.current = Some(mailbox.key);
         Some(message)
     }
 
     /// Sorts the messages that have arrived. If there are none, returns `false`, and wakes the task when there are.
-    fn collect(&mut self, cx: Option<&mut TaskContext<'_>>) -> bool {
-        let has_arrived = self.inbox.collect(&mut self.arrived, cx.map(|cx| cx.waker()));
+    fn collect(&mut self, cx: Option<&mut TaskContext<'_>>, awaited: Awaited) -> bool {
+        let has_arrived = self.inbox.collect(&mut self.arrived, cx.map(|cx| cx.waker()), awaited);
+        if !has_arrived && awaited == Awaited::Work {
+            self.current = None;
+        }
         for letter in self.arrived.drain(..) {
             self.queues.add(letter);
         }
@@ -164,14 +173,19 @@ impl Deref for Handle {
     }
 }
 
-/// Messages that the process has not received become dead letters.
+/// Messages that the process has not received become dead letters. So does the one that it was working on, if it is cut short.
 impl Drop for Handle {
     fn drop(&mut self) {
         let arrived = self.inbox.close();
         let pid = self.pid();
+        if let Some(mailbox) = self.current
+            && self.inbox.is_cut.load(Relaxed)
+        {
+            refuse(&pid, mailbox, Outcome::Unknown);
+        }
         let left = self.queues.clear().into_iter().chain(arrived.iter().map(|letter| letter.mailbox));
         for mailbox in left {
-            refuse(&pid, mailbox);
+            refuse(&pid, mailbox, Outcome::NotExecuted);
         }
     }
 }

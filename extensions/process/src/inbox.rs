@@ -1,15 +1,18 @@
 //! The messages that have arrived at a process, which the process has not sorted yet.
 
 use std::{
+    convert::Infallible,
+    mem,
     sync::{
         Mutex,
-        atomic::{AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     },
     task::{Poll, Waker},
 };
 
-use actor_core::KEPT_LENGTH_MAX;
+use actor_core::{BoxFuture, KEPT_LENGTH_MAX};
 use actor_wire::{lock, wake};
+use tokio::sync::oneshot;
 
 use crate::letter::Letter;
 
@@ -24,6 +27,12 @@ pub(crate) struct Inbox {
     /// The encoded bytes of the held messages. Only messages from other nodes are encoded.
     length: AtomicUsize,
     held_max: usize,
+    /// `true` from the arrival or the taking of a message until the process finds nothing more to do.
+    is_busy: AtomicBool,
+    /// `true` if `Arrived::drains` may have entries.
+    has_drains: AtomicBool,
+    /// `true` once the function is being dropped before its end.
+    pub(crate) is_cut: AtomicBool,
 }
 
 #[derive(Default)]
@@ -34,6 +43,23 @@ struct Arrived {
     /// Woken when the process has room again, or has ended.
     sender: Option<Waker>,
     is_closed: bool,
+    drains: Vec<Drain>,
+}
+
+/// A wait for the messages that the process has held at one moment. It ends when this is dropped.
+struct Drain {
+    /// How many of them have not been taken yet.
+    left: usize,
+    _done: oneshot::Sender<Infallible>,
+}
+
+/// What a process that finds no message waits for.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Awaited {
+    /// New work. The process has finished its last message.
+    Work,
+    /// A reply, or nothing at all. The process is still working on its last message.
+    PartOfWork,
 }
 
 /// The result of delivering a message.
@@ -48,7 +74,15 @@ pub(crate) enum Delivered {
 
 impl Inbox {
     pub(crate) fn new(held_max: usize) -> Self {
-        Self { arrived: Mutex::default(), held: AtomicUsize::new(0), length: AtomicUsize::new(0), held_max }
+        Self {
+            arrived: Mutex::default(),
+            held: AtomicUsize::new(0),
+            length: AtomicUsize::new(0),
+            held_max,
+            is_busy: AtomicBool::new(false),
+            has_drains: AtomicBool::new(false),
+            is_cut: AtomicBool::new(false),
+        }
     }
 
     /// Adds a message, even if the process is full. The caller has to hold further ones back after [`Delivered::Full`].
@@ -61,6 +95,7 @@ impl Inbox {
         if letter.length > 0 {
             self.length.fetch_add(letter.length, Relaxed);
         }
+        self.is_busy.store(true, Relaxed);
         arrived.letters.push(letter);
         let receiver = arrived.receiver.take();
         drop(arrived);
@@ -70,9 +105,10 @@ impl Inbox {
 
     /// Moves everything that has arrived into the empty `letters`. If that is nothing, returns `false`, and wakes
     /// `receiver` when there is something.
-    pub(crate) fn collect(&self, letters: &mut Vec<Letter>, receiver: Option<&Waker>) -> bool {
-        // Declared before the guard, so that a replaced waker is dropped outside the lock.
+    pub(crate) fn collect(&self, letters: &mut Vec<Letter>, receiver: Option<&Waker>, awaited: Awaited) -> bool {
+        // Declared before the guard, so that they are dropped outside the lock.
         let _replaced;
+        let _drains;
         let mut arrived = lock(&self.arrived);
         if arrived.letters.is_empty() {
             arrived.letters.shrink_to(KEPT_LENGTH_MAX);
@@ -82,9 +118,13 @@ impl Inbox {
             {
                 _replaced = arrived.receiver.replace(receiver.clone());
             }
+            if awaited == Awaited::Work {
+                self.is_busy.store(false, Relaxed);
+                _drains = mem::take(&mut arrived.drains);
+            }
             return false;
         }
-        std::mem::swap(&mut arrived.letters, letters);
+        mem::swap(&mut arrived.letters, letters);
         true
     }
 
@@ -98,6 +138,36 @@ impl Inbox {
             let sender = lock(&self.arrived).sender.take();
             wake(sender);
         }
+        self.is_busy.store(true, Relaxed);
+        if self.has_drains.load(Relaxed) {
+            self.advance_drains();
+        }
+    }
+
+    /// Returns a wait for the messages that the process holds or works on now, unless it has nothing to do.
+    pub(crate) fn backlog(&self) -> Option<BoxFuture<'static, ()>> {
+        let mut arrived = lock(&self.arrived);
+        if arrived.is_closed || !self.is_busy.load(Relaxed) {
+            return None;
+        }
+        let (done, drained) = oneshot::channel();
+        let left = self.held.load(Relaxed);
+        self.has_drains.store(true, Relaxed);
+        arrived.drains.push(Drain { left, _done: done });
+        Some(Box::pin(async { drop(drained.await) }))
+    }
+
+    /// Counts a message that was taken. If it is beyond those of a drain, the process has finished them.
+    #[cold]
+    fn advance_drains(&self) {
+        let mut arrived = lock(&self.arrived);
+        let finished: Vec<_> = arrived.drains.extract_if(.., |drain| drain.left == 0).collect();
+        for drain in &mut arrived.drains {
+            drain.left -= 1;
+        }
+        self.has_drains.store(!arrived.drains.is_empty(), Relaxed);
+        drop(arrived);
+        drop(finished);
     }
 
     /// Waits until there is room, or the process has ended.
@@ -117,9 +187,11 @@ impl Inbox {
     pub(crate) fn close(&self) -> Vec<Letter> {
         let mut arrived = lock(&self.arrived);
         arrived.is_closed = true;
-        let letters = std::mem::take(&mut arrived.letters);
+        let letters = mem::take(&mut arrived.letters);
         let sender = arrived.sender.take();
+        let drains = mem::take(&mut arrived.drains);
         drop(arrived);
+        drop(drains);
         wake(sender);
         letters
     }
@@ -148,7 +220,7 @@ mod tests {
         assert!(inbox.poll_room(Waker::noop()).is_pending());
         let mut arrived = Vec::new();
         let mut queues = Queues::default();
-        assert!(inbox.collect(&mut arrived, None));
+        assert!(inbox.collect(&mut arrived, None, Awaited::Work));
         arrived.drain(..).for_each(|letter| queues.add(letter));
         let (message, length) = queues.take(mailbox, 0).expect("it has arrived");
         assert_eq!((message, length), (7, LENGTH_MAX / 4));

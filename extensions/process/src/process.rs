@@ -1,13 +1,19 @@
 //! The actor behind a process. It runs the function as its main task, and delivers messages to the inbox.
 
-use std::{convert::Infallible, error::Error, fmt, future::poll_fn, sync::Arc, task::Poll};
+use std::{
+    error::Error,
+    fmt,
+    future::poll_fn,
+    mem::DropGuard,
+    sync::{Arc, atomic::Ordering::Relaxed},
+    task::Poll,
+};
 
 use actor_core::{
     ActorId, ActorRef, ActorSystem, BoxFuture, CancelToken, Context, DeadLetter, Outcome, SystemError, Terminated,
-    WeakRef, catch_panic, distributed_actor,
+    WeakRef, await_backlog_at_end, catch_panic, distributed_actor,
 };
 use actor_node::Node;
-use tokio::sync::oneshot;
 
 use crate::{
     inbox::{Delivered, Inbox},
@@ -75,8 +81,6 @@ pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 struct RunningFunction {
     me: WeakRef<Process>,
     task: CancelToken,
-    /// Fails when the function has ended or was dropped.
-    ended: oneshot::Receiver<Infallible>,
 }
 
 impl Process {
@@ -110,7 +114,7 @@ impl Process {
             }
             Delivered::Refused(letter) => {
                 if let Some(me) = me.upgrade() {
-                    refuse(&me, letter.mailbox);
+                    refuse(&me, letter.mailbox, Outcome::NotExecuted);
                 }
             }
         }
@@ -127,17 +131,22 @@ impl Process {
     #[on_start]
     fn start(&mut self, #[ctx] ctx: &Context<Self>) {
         let Some(run) = self.run.take() else { return };
-        let (runs, ended) = oneshot::channel();
+        let inbox = self.inbox.clone();
+        await_backlog_at_end(ctx, move || inbox.backlog());
         let inbox = self.inbox.clone();
         let task = ctx.spawn_main(|context| async move {
-            // Dropped with this future, which ends the wait in `stop`.
-            let _runs = runs;
             let context = Arc::new(context);
-            if let Err(error) = run(context.clone(), inbox).await {
+            let mut function = run(context.clone(), inbox.clone());
+            // Declared last, so that it is dropped before the function's handle.
+            let unless_ended = DropGuard::new(inbox, |inbox| inbox.is_cut.store(true, Relaxed));
+            let result = function.as_mut().await;
+            DropGuard::dismiss(unless_ended);
+            drop(function);
+            if let Err(error) = result {
                 context.fail(error);
             }
         });
-        self.running = Some(RunningFunction { me: ctx.actor_ref().downgrade(), task, ended });
+        self.running = Some(RunningFunction { me: ctx.actor_ref().downgrade(), task });
     }
 
     #[on_terminated]
@@ -145,13 +154,12 @@ impl Process {
         self.deliver(Letter::new(ENDED.key, (who, how)));
     }
 
-    /// Drops the function, and waits for that. In a shutdown, this happens while other actors run their hooks, so the
+    /// Drops the function, which the actor's end waits for. In a shutdown, this happens while other actors run their hooks, so the
     /// function's last messages are still delivered.
     #[on_stop]
-    async fn stop(&mut self) {
-        if let Some(RunningFunction { task, ended, .. }) = &mut self.running {
+    fn stop(&mut self) {
+        if let Some(RunningFunction { task, .. }) = &self.running {
             task.cancel();
-            let _ = ended.await;
         }
     }
 }
@@ -162,9 +170,9 @@ impl fmt::Debug for Process {
     }
 }
 
-/// Reports a message that no process has received.
-pub(crate) fn refuse(pid: &Pid, mailbox: Key) {
-    let error = SystemError::ActorStopped { outcome: Outcome::NotExecuted };
+/// Reports a message that a process has not received, or has not finished.
+pub(crate) fn refuse(pid: &Pid, mailbox: Key, outcome: Outcome) {
+    let error = SystemError::ActorStopped { outcome };
     let letter = DeadLetter::new(pid.to_string(), mailbox.to_string(), error);
     // The system's hook is user code.
     let _ = catch_panic(|| pid.system().dead_letter(letter));

@@ -13,6 +13,7 @@ use actor_wire::runtime::{self, Sleep};
 
 use crate::{
     handle::{Handle, Reference},
+    inbox::Awaited,
     mailbox::Mailbox,
     queues::Queues,
 };
@@ -31,6 +32,7 @@ pub struct Receive<'a, R> {
     cases: Vec<Box<dyn Case<R> + Send + 'a>>,
     /// The number of the first message that was not looked at.
     from: u64,
+    awaited: Awaited,
     otherwise: Option<Otherwise<'a, R>>,
 }
 
@@ -47,7 +49,7 @@ struct Otherwise<'a, R> {
 
 impl<'a, R> Receive<'a, R> {
     pub(crate) fn new(handle: &'a mut Handle) -> Self {
-        Self { handle, cases: Vec::new(), from: 0, otherwise: None }
+        Self { handle, cases: Vec::new(), from: 0, awaited: Awaited::Work, otherwise: None }
     }
 
     /// Adds a case for all messages of a mailbox.
@@ -68,10 +70,12 @@ impl<'a, R> Receive<'a, R> {
 
     /// Skips all messages that arrived before this reference was [made](Handle::reference), without looking at them.
     ///
-    /// A reference of another process has no effect.
+    /// The process counts as busy while it waits for such a reply, so a shutdown gives it time. A reference of another process has no
+    /// effect.
     pub fn since(mut self, reference: Reference) -> Self {
         if reference.process == *self.handle.id() {
             self.from = reference.number;
+            self.awaited = Awaited::PartOfWork;
         }
         self
     }
@@ -81,14 +85,17 @@ impl<'a, R> Receive<'a, R> {
     /// With a time of zero, the receive looks at all messages that the process has accepted, and waits for no others. Once
     /// the time is over, a message that arrives at the same moment waits for the next receive.
     pub fn after(mut self, time: Duration, then: impl FnOnce() -> R + Send + 'a) -> Self {
+        if time.is_zero() {
+            self.awaited = Awaited::PartOfWork;
+        }
         self.otherwise = Some(Otherwise { after: time, expiry: None, arrivals: None, then: Box::new(then) });
         self
     }
 
     /// Returns the first message that matches, as the position of its case and its number.
     fn poll_found(&mut self, cx: &mut Context<'_>) -> Poll<(usize, u64)> {
-        let Self { handle, cases, from, .. } = self;
-        handle.poll(cx, from, |queues, from| {
+        let Self { handle, cases, from, awaited, .. } = self;
+        handle.poll(cx, from, *awaited, |queues, from| {
             let mut first = None;
             for (position, case) in cases.iter_mut().enumerate() {
                 // A later case wins only with an earlier message.

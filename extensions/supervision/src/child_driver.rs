@@ -41,8 +41,17 @@ pub(crate) trait ChildDriver<S>: Send {
     /// Returns the exit reason once the child has ended.
     fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<ExitReason>;
 
-    /// Asks the child to stop gracefully.
+    /// Asks the child to stop after its running method.
     fn stop(&mut self);
+
+    /// Asks the child to stop when it has run its queue. Returns a future that has to be polled, and that completes when the last
+    /// message has begun, if that can be known. Returns `None` if it has begun already.
+    fn stop_after_queue(&mut self) -> Option<BoxFuture<'static, ()>>;
+
+    /// Returns `true` if the program waits for the child's end.
+    fn is_watched(&self) -> bool {
+        false
+    }
 
     /// Asks the child to stop gracefully, with this exit reason if it can have one.
     fn stop_because(&mut self, _reason: &ExitReason) {
@@ -143,6 +152,14 @@ impl<A: DistributedActor<System: SpawnSystem>> ChildDriver<A::System> for Restar
 
     fn stop(&mut self) {
         Self::stop(self);
+    }
+
+    fn stop_after_queue(&mut self) -> Option<BoxFuture<'static, ()>> {
+        Self::stop_after_queue(self)
+    }
+
+    fn is_watched(&self) -> bool {
+        Self::is_watched(self)
     }
 
     fn stop_because(&mut self, reason: &ExitReason) {

@@ -8,6 +8,7 @@ use crate::{
     engine::Engine,
     error::ChildError,
     factory::{Arguments, NewChild},
+    lifecycle::Urgency,
     policy::EndedBy,
     report::{ChildCount, ChildState},
     shared::{Command, Listed},
@@ -106,7 +107,7 @@ impl<S: SpawnSystem> Engine<S> {
     /// Stops a child without a restart, and ends its references. A temporary child is also removed.
     async fn stop_named(&mut self, name: &str) -> Result<(), ChildError> {
         let key = self.named(name)?;
-        self.stop_child(key).await;
+        self.stop_child(key, self.final_urgency()).await;
         if let Some(entry) = self.entries.get(&key) {
             let after = entry.spec.restart.after(&EndedBy::Request);
             self.retire(key, &ExitReason::new(Exit::Shutdown, "its supervisor has stopped it"), after);
@@ -117,7 +118,7 @@ impl<S: SpawnSystem> Engine<S> {
     /// Stops a child, but keeps its references and its mailbox.
     async fn stop_for_restart(&mut self, name: &str) -> Result<(), ChildError> {
         let key = self.named(name)?;
-        self.stop_child(key).await;
+        self.stop_child(key, Urgency::AfterMethod).await;
         self.wait(key, ChildState::Stopped);
         Ok(())
     }

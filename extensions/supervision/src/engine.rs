@@ -7,11 +7,13 @@ use std::{
     ops::{Bound, RangeInclusive},
     sync::Arc,
     task::{Context, Poll, Waker},
-    time::Duration,
 };
 
-use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, OneLine, SpawnSystem, Tie, Waits, WokenQueue, later};
-use actor_wire::{now, now_or_never};
+use actor_core::{
+    ChildReport, Dispatcher, DistributedActor, Exit, ExitReason, OneLine, RestartableActor, SpawnSystem, Tie,
+    WokenQueue, in_actor, later,
+};
+use actor_wire::now;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -22,13 +24,14 @@ use crate::{
     error::{ChildError, StartError},
     factory::Factory,
     intensity::Intensity,
-    lifecycle::AT_ONCE,
+    lifecycle::Urgency,
     named::Named,
     policy::{AfterEnd, AutoShutdown, EndedBy, Queued, Shutdown, Spec, Strategy},
     report::{ChildInfo, ChildState},
     shared::{Command, Shared},
     siblings::Siblings,
-    time_limit::{after_kill, chosen_hook_time, either},
+    stopping::stop_children,
+    time_limit::either,
 };
 
 /// How the children start and stop. This is all that tells an actor group from a supervisor.
@@ -71,9 +74,11 @@ pub(crate) struct Engine<S> {
     pub(crate) shared: Arc<Shared<S>>,
     commands: mpsc::Receiver<Command<S>>,
     /// The actor through which the node stops this engine. An actor group below another engine has none.
-    pub(crate) own_actor: Option<Box<dyn ChildDriver<S>>>,
+    own_actor: Option<Box<dyn ChildDriver<S>>>,
     /// `true` if another engine stops this one when the node shuts down.
     is_below: bool,
+    /// The least urgency with which children stop for good.
+    least_urgency: Urgency,
     _guard: TaskGuard<S>,
 }
 
@@ -116,13 +121,23 @@ impl<S: SpawnSystem> Engine<S> {
             commands,
             own_actor: None,
             is_below: builder.is_below,
+            least_urgency: Urgency::AfterQueue,
         }
+    }
+
+    pub(crate) fn set_own_actor<A: DistributedActor<System = S>>(&mut self, actor: RestartableActor<A>) {
+        actor.hook_only_stops_others();
+        self.own_actor = Some(Box::new(actor));
     }
 
     /// Runs the engine, and waits until its children have started, or until it has ended instead.
     pub(crate) async fn launch<P: Plan<S>>(mut self, mut plan: P, tie: Option<Tie>) -> Result<(), StartError> {
         let system = self.system.clone();
         let shared = self.shared.clone();
+        let is_of_actor = tie.is_some() || in_actor();
+        if tie.as_ref().is_some_and(Tie::is_of_singleton) {
+            self.least_urgency = Urgency::AfterMethod;
+        }
         let (report, started) = oneshot::channel();
         let running = async move {
             if let Err(error) = self.begin(&mut plan).await {
@@ -137,8 +152,15 @@ impl<S: SpawnSystem> Engine<S> {
             };
             // No parent handles this failure, and the program may not await `ended`.
             if !self.is_below && reason.exit() == Exit::Escalated {
-                let reason = OneLine(&reason);
-                tracing::error!(target: "distributed_actor", %reason, "a supervisor has failed, and stops all its children");
+                tracing::error!(
+                    target: "distributed_actor",
+                    reason = %OneLine(&reason),
+                    "a supervisor has failed, and stops all its children"
+                );
+                if !is_of_actor && !P::ENDS_TOGETHER && !self.own_actor.as_ref().is_some_and(|actor| actor.is_watched())
+                {
+                    self.shared.lifecycle.report_unless_watched(&self.system, &reason);
+                }
             }
             self.finish(plan, reason).await;
         };
@@ -208,6 +230,9 @@ impl<S: SpawnSystem> Engine<S> {
         // replies.
         self.commands.close();
         while self.commands.recv().await.is_some() {}
+        if !reason.is_normal() {
+            self.least_urgency = Urgency::AfterMethod;
+        }
         plan.stop(&mut self, &reason).await;
         self.shared.has_stopped();
         if let Some(mut actor) = self.own_actor.take() {
@@ -218,22 +243,27 @@ impl<S: SpawnSystem> Engine<S> {
         self.shared.lifecycle.end(reason);
     }
 
+    /// Returns the urgency for children that stop for good.
+    pub(crate) fn final_urgency(&self) -> Urgency {
+        self.shared.lifecycle.asked_to_stop().map_or(self.least_urgency, |asked| asked.max(self.least_urgency))
+    }
+
     /// Stops and removes all children, in reverse order. Those of a dynamic supervisor have no order, and stop at the
     /// same time.
     pub(crate) async fn remove_all(&mut self, reason: &ExitReason) {
         if let Some(factory) = &self.factory {
-            self.stop_children(Key::MIN..=Key::MAX, factory.spec.shutdown).await;
+            self.stop_range(Key::MIN..=Key::MAX, factory.spec.shutdown, self.final_urgency()).await;
         }
         let mut are_killed = false;
         while let Some(key) = self.entries.last_key_value().map(|(key, _)| *key) {
             // The earlier children must not work on while the end of this one is awaited.
-            if !are_killed && self.shared.lifecycle.asked_to_stop() == Some(AT_ONCE) {
+            if !are_killed && self.shared.lifecycle.asked_to_stop() == Some(Urgency::AtOnce) {
                 are_killed = true;
                 for entry in self.entries.values_mut().rev().filter(|entry| entry.state == ChildState::Running) {
                     entry.driver.kill();
                 }
             }
-            self.stop_child(key).await;
+            self.stop_child(key, self.final_urgency()).await;
             self.remove(key, reason);
         }
     }
@@ -242,8 +272,7 @@ impl<S: SpawnSystem> Engine<S> {
     async fn next(&mut self) -> Event<S> {
         poll_fn(|cx| {
             if self.has_node_closed(cx) {
-                let at_once = true;
-                self.shared.ask_to_stop(at_once);
+                self.shared.ask_to_stop(Urgency::AtOnce);
                 return Poll::Ready(Event::Command(Command::End));
             }
             // Handle ended children before commands, so that replies show the current state.
@@ -409,7 +438,7 @@ impl<S: SpawnSystem> Engine<S> {
 
     /// Stops a child because a sibling restarts. A temporary child is removed.
     async fn stop_sibling(&mut self, key: Key) {
-        self.stop_child(key).await;
+        self.stop_child(key, Urgency::AfterMethod).await;
         let Some(entry) = self.entries.get_mut(&key) else { return };
         if entry.spec.restart.after(&EndedBy::Sibling) == AfterEnd::Remove {
             self.remove(key, &ExitReason::new(Exit::Shutdown, "its siblings were restarted"));
@@ -443,7 +472,7 @@ impl<S: SpawnSystem> Engine<S> {
     pub(crate) async fn start_child(&mut self, key: Key) -> Result<(), ExitReason> {
         self.reserve(key);
         let Some(entry) = self.entries.get_mut(&key) else { return Ok(()) };
-        let stopped = self.shared.lifecycle.until_asked_at_once();
+        let stopped = self.shared.lifecycle.until_asked(Urgency::AtOnce);
         let started = either(entry.driver.start(&self.system), stopped).await;
         started.unwrap_or_else(|()| Err(ExitReason::new(Exit::Killed, "its supervisor was killed")))?;
         entry.driver.set_supervisor(&self.shared.lifecycle.waits);
@@ -468,57 +497,18 @@ impl<S: SpawnSystem> Engine<S> {
     }
 
     /// Stops a running child within its time limit.
-    pub(crate) async fn stop_child(&mut self, key: Key) {
+    pub(crate) async fn stop_child(&mut self, key: Key, urgency: Urgency) {
         let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.state == ChildState::Running) else { return };
         let shutdown = entry.spec.shutdown;
-        self.stop_children(key..=key, shutdown).await;
+        self.stop_range(key..=key, shutdown, urgency).await;
         self.show(key);
     }
 
-    /// Asks children to stop at the same time, and kills those that exceed the time limit. Without `shutdown`, the
-    /// limit is the default of the first running child.
-    async fn stop_children(&mut self, keys: RangeInclusive<Key>, shutdown: Option<Shutdown>) {
-        let system = &self.system;
-        let lifecycle = &self.shared.lifecycle;
-        let waits = &lifecycle.waits;
+    /// Stops the running children with these keys at the same time.
+    async fn stop_range(&mut self, keys: RangeInclusive<Key>, shutdown: Option<Shutdown>, urgency: Urgency) {
         let entries = self.entries.range_mut(keys).map(|(_, entry)| entry);
-        let mut running: Vec<_> = entries.filter(|entry| entry.state == ChildState::Running).collect();
-        let Some(first) = running.first() else { return };
-        let limit = shutdown.unwrap_or_else(|| first.driver.shutdown()).limit();
-        for entry in &mut running {
-            entry.state = ChildState::Stopped;
-        }
-        if limit != Some(Duration::ZERO) && lifecycle.asked_to_stop() != Some(true) {
-            for entry in &mut running {
-                entry.driver.stop();
-            }
-            if lifecycle.ends_in_time(system, limit, all_ended(waits, &mut running)).await {
-                return;
-            }
-            // A child with the default limit gets more time for its hook, if the program has chosen a longer one.
-            if shutdown.is_none()
-                && let Some(hook_time) = chosen_hook_time(system)
-                && limit.is_some_and(|limit| limit < hook_time)
-            {
-                // A stuck method must not use up the time that a shutdown has for the hooks of the other children.
-                let mut in_hooks: Vec<_> = running.extract_if(.., |entry| entry.driver.may_be_in_hook()).collect();
-                for entry in &mut running {
-                    entry.driver.kill();
-                }
-                if !lifecycle.ends_in_time(system, Some(hook_time), all_ended(waits, &mut in_hooks)).await {
-                    running.append(&mut in_hooks);
-                }
-            }
-        }
-        for entry in &mut running {
-            entry.driver.kill();
-            entry.past().last_exit = Some(ExitReason::new(Exit::Killed, "it did not stop in time"));
-        }
-        after_kill(system, all_ended(waits, &mut running)).await;
-        // Only a child that blocks its thread is left behind.
-        while running.iter().any(|entry| entry.driver.awaits_children()) {
-            after_kill(system, all_ended(waits, &mut running)).await;
-        }
+        let running = entries.filter(|entry| entry.state == ChildState::Running).collect();
+        stop_children(&self.system, &self.shared.lifecycle, running, shutdown, urgency).await;
     }
 
     /// Adds a named child after the others, without starting it.
@@ -597,18 +587,6 @@ impl<S: SpawnSystem> Engine<S> {
         let mixed = self.system.mint_call_id().wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let mixed = (mixed ^ (mixed >> 29)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         (mixed >> 11) as f64 / (1_u64 << 53) as f64
-    }
-}
-
-/// Waits until these children have ended, and takes each one off the list then.
-async fn all_ended<S>(supervisor: &Arc<Waits>, children: &mut Vec<&mut ChildEntry<S>>) {
-    while let Some(child) = children.last_mut() {
-        let has_ended = now_or_never(poll_fn(|cx| child.driver.poll_ended(cx))).is_some();
-        if !has_ended {
-            let waits = child.driver.waits().unwrap_or_default();
-            supervisor.await_child(waits, poll_fn(|cx| child.driver.poll_ended(cx))).await;
-        }
-        children.pop();
     }
 }
 

@@ -30,6 +30,7 @@ mod shared;
 mod shown;
 mod siblings;
 mod start;
+mod stopping;
 mod supervisor;
 mod time_limit;
 mod tree;

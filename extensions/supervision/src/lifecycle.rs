@@ -1,64 +1,78 @@
 //! The stages in which a supervisor or an actor group stops.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
-use actor_core::{ActorSystem, BoxFuture, Exit, ExitReason, Waits, await_end, await_request, later};
-use actor_wire::now;
+use actor_core::{BoxFuture, Exit, ExitReason, SpawnSystem, Waits, await_end, await_request};
+use actor_wire::{after, lock};
 use tokio::sync::watch;
 
 use crate::time_limit::either;
 
-/// Values for the parameter `at_once` of `ask_to_stop`.
-pub(crate) const GRACEFULLY: bool = false;
-pub(crate) const AT_ONCE: bool = true;
+/// When the children have to stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Urgency {
+    /// When they have run what they have accepted, because no later state will.
+    AfterQueue,
+    AfterMethod,
+    /// At their next await, without their hooks.
+    AtOnce,
+}
 
 /// Records whether a supervisor or an actor group was asked to stop, has stopped what runs below it, and has ended.
 #[derive(Default)]
 pub(crate) struct Lifecycle {
-    /// `None` until a stop is requested. Then `true` if it must end at once, without giving its children time to stop.
-    asked: watch::Sender<Option<bool>>,
+    /// `None` until a stop is requested.
+    asked: watch::Sender<Option<Urgency>>,
     /// `true` when no child or member is left.
     stopped: watch::Sender<bool>,
     ended: watch::Sender<Option<ExitReason>>,
+    /// Withdraws the system's report of a failure that the program has not noticed yet.
+    failure_report: Mutex<Option<Box<dyn FnOnce() + Send>>>,
     /// What the engine waits for.
     pub(crate) waits: Arc<Waits>,
 }
 
 impl Lifecycle {
-    /// Requests a stop. A later graceful request does not weaken one to stop at once.
-    pub(crate) fn ask_to_stop(&self, at_once: bool) {
-        self.asked.send_modify(|asked| *asked = Some(asked.unwrap_or_default() || at_once));
+    /// Requests a stop. A later request does not weaken a more urgent one.
+    pub(crate) fn ask_to_stop(&self, urgency: Urgency) {
+        self.asked.send_modify(|asked| *asked = (*asked).max(Some(urgency)));
     }
 
-    /// Returns `Some` if it was asked to end, with `true` if it has to end at once.
-    pub(crate) fn asked_to_stop(&self) -> Option<bool> {
+    pub(crate) fn asked_to_stop(&self) -> Option<Urgency> {
         *self.asked.borrow()
     }
 
-    /// Waits until it is asked to end.
-    pub(crate) async fn until_asked(&self) {
+    /// Waits until it is asked to end with at least this urgency.
+    pub(crate) async fn until_asked(&self, urgency: Urgency) {
         // `self` keeps the sender alive.
-        let _ = self.asked.subscribe().wait_for(Option::is_some).await;
+        let _ = self.asked.subscribe().wait_for(|asked| *asked >= Some(urgency)).await;
     }
 
-    /// Waits until it is asked to end at once.
-    pub(crate) async fn until_asked_at_once(&self) {
-        let _ = self.asked.subscribe().wait_for(|asked| *asked == Some(AT_ONCE)).await;
-    }
-
-    /// Waits for children or members that were asked to stop. Returns `false` if that takes longer than `limit`, or if
-    /// everything has to end at once.
+    /// Waits for children or members that were asked to stop. Returns `false` if that takes longer than `limit`, or if a request
+    /// that is `too_urgent` comes first.
     pub(crate) async fn ends_in_time<T>(
         &self,
-        system: &impl ActorSystem,
+        system: &impl SpawnSystem,
         limit: Option<Duration>,
+        too_urgent: Urgency,
         ended: impl Future<Output = T>,
     ) -> bool {
         let late: BoxFuture<'_, ()> = match limit {
-            Some(limit) => system.sleep_until(later(now(), limit)),
+            Some(limit) => system.sleep_until(after(limit)),
             None => Box::pin(std::future::pending()),
         };
-        either(ended, either(late, self.until_asked_at_once())).await.is_ok()
+        either(ended, either(late, self.until_asked(too_urgent))).await.is_ok()
+    }
+
+    /// Has the system report a failure until the program asks for the end, unless it is waiting for that already.
+    pub(crate) fn report_unless_watched(&self, system: &impl SpawnSystem, reason: &ExitReason) {
+        let mut report = lock(&self.failure_report);
+        if self.ended.is_closed() {
+            *report = Some(system.report_failed_tree(reason));
+        }
     }
 
     /// Reports that no child or member is left.
@@ -95,6 +109,10 @@ impl Lifecycle {
     /// Waits for the end, and returns the reason.
     pub(crate) fn ended(&self) -> impl Future<Output = ExitReason> + Send + use<> {
         let mut ended = self.ended.subscribe();
+        let report = lock(&self.failure_report).take();
+        if let Some(withdraw) = report {
+            withdraw();
+        }
         let asked = self.asked.subscribe();
         let waits = self.waits.clone();
         async move {

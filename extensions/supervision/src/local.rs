@@ -99,6 +99,10 @@ where
         }
     }
 
+    fn stop_after_queue(&mut self) -> Option<BoxFuture<'static, ()>> {
+        self.restartable.as_ref()?.stop_after_queue()
+    }
+
     fn kill(&mut self) {
         if let Some(actor) = &self.restartable {
             actor.kill();

@@ -14,7 +14,7 @@ use crate::{
     child::{IntoChild, Maker},
     child_driver::{ChildDriver, NestedSupervisor},
     error::what,
-    lifecycle::{AT_ONCE, GRACEFULLY},
+    lifecycle::Urgency,
     policy::Shutdown,
     shared::Shared,
     supervisor::SupervisionSystem,
@@ -66,13 +66,19 @@ impl<S: SupervisionSystem, B: Nestable<S>> ChildDriver<S> for Nested<S, B> {
 
     fn stop(&mut self) {
         if let Some((handle, _)) = &self.running {
-            B::shared(handle).ask_to_stop(GRACEFULLY);
+            B::shared(handle).ask_to_stop(Urgency::AfterMethod);
         }
+    }
+
+    fn stop_after_queue(&mut self) -> Option<BoxFuture<'static, ()>> {
+        B::shared(&self.running.as_ref()?.0).ask_to_stop(Urgency::AfterQueue);
+        // Its children stop one after the other, so the last queue runs just before its end.
+        Some(Box::pin(std::future::pending()))
     }
 
     fn kill(&mut self) {
         if let Some((handle, _)) = &self.running {
-            B::shared(handle).ask_to_stop(AT_ONCE);
+            B::shared(handle).ask_to_stop(Urgency::AtOnce);
         }
     }
 

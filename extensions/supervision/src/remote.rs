@@ -70,6 +70,12 @@ where
         }
     }
 
+    fn stop_after_queue(&mut self) -> Option<BoxFuture<'static, ()>> {
+        drop(ActorRef::stop(&self.running.as_ref()?.0));
+        // Only its node knows when the queue has run.
+        Some(Box::pin(std::future::pending()))
+    }
+
     fn kill(&mut self) {
         self.stop();
     }

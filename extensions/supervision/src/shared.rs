@@ -2,7 +2,9 @@
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use actor_core::{ActorRef, BoxFuture, Callable, DescribeSupervisor, SupervisorReport, Tie, await_request};
+use actor_core::{
+    ActorRef, BoxFuture, Callable, DescribeSupervisor, SpawnSystem, StopTime, SupervisorReport, Tie, await_request,
+};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -10,7 +12,7 @@ use crate::{
     child_driver::NestedSupervisor,
     error::ChildError,
     factory::{Arguments, NewChild},
-    lifecycle::{AT_ONCE, Lifecycle},
+    lifecycle::{Lifecycle, Urgency},
     named::{Named, Names},
     report::{ChildCount, ChildInfo},
     shown::Shown,
@@ -85,8 +87,8 @@ impl<S> Shared<S> {
         list
     }
 
-    pub(crate) fn ask_to_stop(&self, at_once: bool) {
-        self.lifecycle.ask_to_stop(at_once);
+    pub(crate) fn ask_to_stop(&self, urgency: Urgency) {
+        self.lifecycle.ask_to_stop(urgency);
         // Wakes the supervisor. If the queue is full, it is awake already.
         let _ = self.commands.try_send(Command::End);
     }
@@ -95,12 +97,27 @@ impl<S> Shared<S> {
     /// actor's end waits for the tie.
     pub(crate) async fn follow(&self, mut tie: Option<Tie>) {
         if let Some(tie) = &mut tie {
-            let is_killed = tie.ended().await;
-            self.ask_to_stop(is_killed);
+            self.ask_to_stop(match tie.ended().await {
+                Some(StopTime::AfterQueue) => Urgency::AfterQueue,
+                Some(StopTime::AfterMethod) => Urgency::AfterMethod,
+                None => Urgency::AtOnce,
+            });
             tie.killed().await;
-            self.ask_to_stop(AT_ONCE);
+            self.ask_to_stop(Urgency::AtOnce);
         }
         std::future::pending().await
+    }
+
+    /// Stops all children from a stop hook, and waits for that.
+    ///
+    /// They share the time of this one hook. So their queues get only a quarter of it, and the rest is left for their own hooks.
+    pub(crate) async fn stop_within_hook(&self, system: &impl SpawnSystem) {
+        self.ask_to_stop(Urgency::AfterQueue);
+        let limit = system.settings().hook_time_max / 4;
+        if !self.lifecycle.ends_in_time(system, Some(limit), Urgency::AfterMethod, self.lifecycle.stopped()).await {
+            self.ask_to_stop(Urgency::AfterMethod);
+            self.lifecycle.stopped().await;
+        }
     }
 
     /// Reports that no child is left.

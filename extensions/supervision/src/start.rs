@@ -44,7 +44,7 @@ impl<S: SupervisionSystem> SupervisorBuilder<S> {
         let mut engine = Engine::new(system, self);
         let actor = RestartableActor::of(system, Supervisor::new(engine.shared.clone()), options);
         let tree = Tree { shared: engine.shared.clone(), actor: actor.actor_ref() };
-        engine.own_actor = Some(Box::new(actor));
+        engine.set_own_actor(actor);
         tree.shared.shown.identify(tree.actor.id().to_string(), format!("{strategy:?}"));
         // Only roots are registered. A nested supervisor appears in the report of its parent.
         if let Some(statistics) = system.statistics()

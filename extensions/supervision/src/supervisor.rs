@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use actor_core::{
-    ActorRef, Bytes, CallError, CallScope, Callable, Codec, EncodeBuffer, SpawnSystem, distributed_actor,
+    ActorRef, Bytes, CallError, CallScope, Callable, Codec, Context, EncodeBuffer, SpawnSystem, distributed_actor,
 };
 
 use crate::{
@@ -141,10 +141,8 @@ impl<S: SpawnSystem> Supervisor<S> {
 
     /// Stops the whole tree when this actor is stopped.
     #[on_stop]
-    async fn end(&mut self) {
-        let at_once = false;
-        self.shared.ask_to_stop(at_once);
-        self.shared.lifecycle.stopped().await;
+    async fn end(&mut self, #[ctx] ctx: &Context<Self>) {
+        self.shared.stop_within_hook(ctx.system()).await;
     }
 }
 

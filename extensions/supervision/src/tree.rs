@@ -8,7 +8,7 @@ use crate::{
     child::Child,
     error::ChildError,
     factory::{Arguments, NewChild},
-    lifecycle::GRACEFULLY,
+    lifecycle::Urgency,
     picture,
     report::{ChildCount, ChildInfo},
     shared::{Command, Shared},
@@ -143,7 +143,7 @@ impl<S: SupervisionSystem> Tree<S> {
         self.shared.request(|to| Command::Start(name.into(), to)).await
     }
 
-    /// Stops a child without removing it. Only a temporary child is removed.
+    /// Stops a child without removing it. Only a temporary child is removed. It first runs its queue, as in [`stop`](Self::stop).
     ///
     /// The child stays stopped until it is [started](Self::start_child) or [restarted](Self::restart_child). Under
     /// [`OneForAll`](crate::Strategy::OneForAll) and [`RestForOne`](crate::Strategy::RestForOne), it also starts again
@@ -189,15 +189,21 @@ impl<S: SupervisionSystem> Tree<S> {
 
     /// Stops all children in reverse order and then the supervisor. Waits until it has ended, and returns the reason.
     ///
+    /// Each child first runs the calls and messages that it has accepted, but begins none after half of its [time](crate::Shutdown).
+    /// The children of a singleton's tree stop after their running methods.
+    ///
     /// # Cancel safety
     /// Once the future has been polled, the supervisor stops even if the future is dropped.
     pub async fn stop(&self) -> ExitReason {
-        self.shared.ask_to_stop(GRACEFULLY);
+        self.shared.ask_to_stop(Urgency::AfterQueue);
         self.ended().await
     }
 
     /// Waits until the supervisor has ended, and returns the reason. If it is the root, the application decides what to
     /// do next.
+    ///
+    /// If a root fails while nothing waits for this, or watches its [actor](Self::actor), the node is not ready until this is called.
+    /// That does not apply to a tree that an actor has started.
     pub fn ended(&self) -> impl Future<Output = ExitReason> + Send + use<S> {
         self.shared.lifecycle.ended()
     }

@@ -7,6 +7,7 @@
 
 mod approach;
 mod entrance;
+mod flood;
 mod report;
 mod rule;
 
@@ -225,9 +226,16 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn withdraw_given_up(&self, ticket: u64) -> Option<Envelope<S>> {
         let job = self.mailbox.withdraw(ticket)?;
         if let Some(call) = job.call() {
+            self.overload().report.last_given_up = Some(now());
             self.end_before_turn(call);
+            self.warn_if_awaiting_caller(&job);
         }
         Some(job)
+    }
+
+    /// Returns `true` if jobs wait for the actor, or a queued call has been given up `since` then.
+    pub(super) fn has_kept_waiting(&self, since: Instant) -> bool {
+        self.mailbox.waiting() > self.free_places() || self.overload().report.last_given_up >= Some(since)
     }
 
     /// Notes that a call has ended before its turn. That is a miss only for a follow-up, because no work is lost with other calls.

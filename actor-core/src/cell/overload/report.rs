@@ -7,7 +7,7 @@ use std::{
 
 use actor_wire::{Instant, OneLine, StateLog, StateWarning, after, later, lock, now};
 
-use super::{Overload, rule::Cause};
+use super::{Overload, flood::Flood, rule::Cause};
 use crate::{ActorSystem, Statistics, cell::ActorCell, push_and_tidy, statistics::overloads::Overloads};
 
 /// The cure for methods that keep their places while a backend hangs.
@@ -21,6 +21,9 @@ pub(super) struct Report {
     pub(super) news: Option<Cause>,
     /// When a method that waits for calls of its own has last taken longer than its call's whole time.
     pub(super) last_overrun: Option<Instant>,
+    /// When a caller has last given up a call that was still queued.
+    pub(super) last_given_up: Option<Instant>,
+    pub(super) flood: Option<Flood>,
     /// `true` once the system's `Overloads` know the actor.
     is_listed: bool,
     /// `true` while a task follows the overload. That task has the `log` meanwhile.
@@ -36,6 +39,8 @@ pub struct OverloadedActor<Id> {
     pub type_name: &'static str,
     /// Set for an entity.
     pub key: Option<Arc<str>>,
+    /// The cause and its cure, if the actor's mailbox is far beyond its limit.
+    pub flood: Option<String>,
 }
 
 impl<Id: fmt::Display> fmt::Display for OverloadedActor<Id> {
@@ -55,16 +60,32 @@ pub fn overloaded_actors<S: ActorSystem>(statistics: &Statistics) -> Vec<Overloa
     for cell in listed {
         let Ok(cell) = cell.downcast::<ActorCell<S>>() else { continue };
         let is_overloaded = cell.overload_at(now()).rule.cause().is_some();
-        if is_overloaded {
-            actors.push(describe(&cell));
+        let flood = cell.flood().map(|flood| flood.to_string());
+        if is_overloaded || flood.is_some() {
+            actors.push(OverloadedActor { flood, ..describe(&cell) });
         }
     }
     actors
 }
 
-fn describe<S: ActorSystem>(cell: &ActorCell<S>) -> OverloadedActor<S::ActorId> {
+pub(super) fn describe<S: ActorSystem>(cell: &ActorCell<S>) -> OverloadedActor<S::ActorId> {
     let key = cell.owner().and_then(|owner| owner.key());
-    OverloadedActor { id: cell.id.clone(), type_name: (cell.actor_type.name)(), key }
+    OverloadedActor { id: cell.id.clone(), type_name: (cell.actor_type.name)(), key, flood: None }
+}
+
+/// Adds the actor to those at which tools look.
+pub(super) fn list<S: ActorSystem>(cell: &ActorCell<S>, report: &mut Report) {
+    if !report.is_listed
+        && let Some(statistics) = cell.system.statistics()
+    {
+        report.is_listed = true;
+        push_and_tidy(&mut lock(&statistics.overloads.cells), cell.me.clone(), |known| known.strong_count() > 0);
+    }
+}
+
+pub(super) fn overloads_of(system: &impl ActorSystem) -> &Overloads {
+    static WITHOUT_STATISTICS: Overloads = Overloads::new();
+    system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.overloads)
 }
 
 /// Makes a miss or a refusal known, and unlocks the state.
@@ -73,12 +94,7 @@ pub(super) fn report<S: ActorSystem>(cell: &ActorCell<S>, mut overload: MutexGua
     if report.is_followed || report.news.is_none() {
         return;
     }
-    if !report.is_listed
-        && let Some(statistics) = cell.system.statistics()
-    {
-        report.is_listed = true;
-        push_and_tidy(&mut lock(&statistics.overloads.cells), cell.me.clone(), |known| known.strong_count() > 0);
-    }
+    list(cell, report);
     report.is_followed = true;
     let log = std::mem::take(&mut report.log);
     drop(overload);
@@ -92,8 +108,7 @@ async fn follow<S: ActorSystem>(
     actor: OverloadedActor<S::ActorId>,
     mut log: StateLog,
 ) {
-    static WITHOUT_STATISTICS: Overloads = Overloads::new();
-    let overloads = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.overloads);
+    let overloads = overloads_of(&system);
     let mut has_hinted = false;
     while let Some(cell) = cell.upgrade() {
         let now = now();

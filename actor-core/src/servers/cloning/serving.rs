@@ -6,7 +6,7 @@ use std::{
     collections::VecDeque,
     mem,
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     task::{Context, Poll, Waker},
 };
 
@@ -344,7 +344,14 @@ impl<S: ActorSystem> Drop for ClonerActivity<S> {
         for job in mem::take(&mut self.unchecked) {
             self.front.refuse(job, self.front.stopped());
         }
-        if let Some(original) = self.original.take() {
+        if let Some(mut original) = self.original.take() {
+            // The runtime may drop the tasks of the running calls after this one.
+            if self.calls.count() > 0 {
+                self.front.listeners().has_cut_method.store(true, Relaxed);
+            }
+            if self.front.has_on_stop() {
+                self.front.run_hook_at_abrupt_end(Some(&mut original));
+            }
             self.front.discard(original);
         }
     }

@@ -18,7 +18,7 @@ mod workers;
 use std::{
     fmt,
     marker::PhantomData,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
 };
 
 use self::{
@@ -34,6 +34,7 @@ use crate::{
         restart_state::RestartState,
         start_gate::StartGate,
     },
+    system::StopHookForm,
 };
 
 /// Spawns `workers` actors on `system`, behind one reference with one queue. Each call goes to a worker that is free.
@@ -87,7 +88,7 @@ impl<A: DistributedActor> WorkerFactory<A> {
     const FRONT: &'static ActorType<A::System> = &ActorType {
         begin_message: None,
         on_stop: Some(stop_workers),
-        stops_always: false,
+        stop_hook: StopHookForm { is_async: true, ..StopHookForm::PLAIN },
         has_conditions: false,
         is_reentrant: false,
         needs_drop: true,
@@ -145,7 +146,9 @@ impl<A: DistributedActor> WorkerFactory<A> {
         let options = CellOptions { dispatcher: None, is_blocking: None, ..options };
         let front =
             Arc::new(Front { has_stop_hook: A::HAS_ON_STOP, worker_options, restart_state, workers: Mutex::default() });
-        ActorCell::spawn(self.factory.core(system), Self::FRONT, options, Some(front), &mut |_| None)
+        let cell = ActorCell::spawn(self.factory.core(system), Self::FRONT, options, Some(front), &mut |_| None);
+        cell.listeners().hook_only_stops_others.store(true, Relaxed);
+        cell
     }
 
     /// Gives the front of a pool new workers.

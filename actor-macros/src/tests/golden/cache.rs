@@ -593,6 +593,11 @@ const _: () = {
             }
         }
         const HAS_ON_STOP: ::core::primitive::bool = true;
+        const STOP_HOOK: actors::__macro::StopHookForm = actors::__macro::StopHookForm {
+            is_always: false,
+            is_async: false,
+            is_exclusive: true,
+        };
         fn __on_stop<'__call>(
             &'__call mut self,
             __context: &'__call actors::__macro::Context<Self>,

@@ -29,6 +29,7 @@ pub(crate) struct EntityType {
     pub(crate) stated_kind: String,
     pub(crate) former_kind: Option<&'static str>,
     pub(crate) is_reentrant: bool,
+    pub(crate) has_exclusive_stop_hook: bool,
     pub(crate) guests: GuestSettings,
     pub(crate) host: MakeHost,
 }
@@ -50,7 +51,8 @@ impl EntityTypes {
     /// list for guests is missing or wrong, or it would lose values that earlier programs have stored.
     pub(crate) async fn start(self, inner: &Arc<Inner>) -> Result<(), SystemError> {
         let mut hosts = Vec::<HostedType>::new();
-        for EntityType { kind, stated_kind, former_kind, is_reentrant, guests, host } in self.0 {
+        for EntityType { kind, stated_kind, former_kind, is_reentrant, has_exclusive_stop_hook, guests, host } in self.0
+        {
             if stated_kind != kind {
                 return Err(refused(kind, &other_name(kind, &stated_kind)));
             }
@@ -60,6 +62,11 @@ impl EntityTypes {
                     kind,
                     "a reentrant actor cannot be an entity, since a commit could contain half of a method",
                 ));
+            }
+            if has_exclusive_stop_hook {
+                let why = "its method under `#[on_stop]` takes `&mut self`, but nothing is saved after that hook; take \
+                           `&self`, and change the state in the methods";
+                return Err(refused(kind, why));
             }
             let is_taken = |name: &&str| {
                 hosts.iter().any(|hosted| hosted.host.kind() == *name || hosted.former_kind == Some(*name))

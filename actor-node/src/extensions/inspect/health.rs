@@ -1,6 +1,6 @@
 //! Collects the problems of a node.
 
-use super::overload::overload_problems;
+use super::{hanging::hanging_problems, overload::overload_problems};
 use crate::{
     extensions::{cluster::state::ClusterState, readiness::Readiness},
     health::{Problem, ProblemKind},
@@ -21,7 +21,12 @@ impl Node {
     /// - A dead member is listed for an hour, or until a node with its name or address joins.
     /// - The node looks for unclaimed states at its start, and every hour. If you no longer need them, host their type once more, and
     ///   delete its entities.
-    /// - An actor also counts as overloaded while `Limits::queue_time_max` or its overflow policy refuses calls.
+    /// - An actor also counts as overloaded while `Limits::queue_time_max` or its overflow policy refuses calls. A mailbox that has
+    ///   held eight times its limit counts until it is within that limit again.
+    /// - A method that the node does not drop counts as hanging when no caller waits for it, and nothing has woken it for the grace time.
+    ///   It is listed only if other calls wait, here or on their own node, or have timed out in the actor's mailbox.
+    /// - A topmost supervisor that has failed is listed until the program asks for its end. It is not listed if the program was watching
+    ///   it, or if an actor has started it.
     ///
     /// ```
     /// # async fn example(node: actor_node::Node) {
@@ -37,8 +42,8 @@ impl Node {
 
     /// Returns `true` if the node should receive requests.
     ///
-    /// A node is not ready while it shuts down, while a store does not work, while the program [says so](Self::not_ready), and
-    /// until it has joined its cluster. It may be ready alone if it has no contacts or is one of them, unless another contact
+    /// A node is not ready while it shuts down, while a store does not work, while the program [says so](Self::not_ready), after
+    /// a topmost supervisor has failed unnoticed, and until it has joined its cluster. It may be ready alone if it has no contacts or is one of them, unless another contact
     /// refuses it. Problems of other members never make it unready.
     #[must_use]
     pub fn is_ready(&self) -> bool {
@@ -66,6 +71,7 @@ pub(super) fn problems(inner: &Inner) -> Vec<Problem> {
     let mut problems = problems_of_readiness(inner);
     problems.extend(abandoned::problems(inner));
     problems.extend(overload_problems(inner));
+    problems.extend(hanging_problems(inner));
     problems.sort_by_key(|problem| (!problem.blocks_readiness, problem.kind));
     problems
 }
@@ -89,6 +95,8 @@ fn problems_of_readiness(inner: &Inner) -> Vec<Problem> {
     let mut problems = ClusterState::of(inner).problems(inner);
     #[cfg(feature = "entities")]
     problems.extend(crate::extensions::entities::troubles::store_problems(inner));
-    problems.extend(Readiness::of(inner).outages.problems());
+    let readiness = Readiness::of(inner);
+    problems.extend(readiness.outages.problems());
+    problems.extend(readiness.failed_trees.problems());
     problems
 }

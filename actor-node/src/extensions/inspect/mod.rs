@@ -2,6 +2,7 @@
 
 pub(crate) mod diagnose;
 mod gateway;
+mod hanging;
 pub(crate) mod health;
 #[cfg(feature = "metrics")]
 pub(crate) mod metrics;

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// How many actors get a problem of their own. One slow database can overload thousands of entities.
-const NAMED_MAX: usize = 32;
+pub(super) const NAMED_MAX: usize = 32;
 
 /// An overloaded node stays ready: without it, the other servers would get even more calls.
 pub(super) fn overload_problems(inner: &Inner) -> Vec<Problem> {
@@ -20,13 +20,14 @@ pub(super) fn overload_problems(inner: &Inner) -> Vec<Problem> {
     }
     let names = inner.kept.names();
     let mut messages = Vec::new();
-    for OverloadedActor { id, type_name, key } in actors.iter().take(NAMED_MAX) {
+    for OverloadedActor { id, type_name, key, flood } in actors.iter().take(NAMED_MAX) {
         let actor = match (key, names.get(&id.instance())) {
             (Some(key), _) => format!("entity {key:?}"),
             (None, Some(names)) => format!("actor {id} ({})", names.join(", ")),
             (None, None) => format!("actor {id}"),
         };
-        messages.push(format!("{actor} of type `{type_name}` is overloaded: it cannot serve its calls in time"));
+        let cause = flood.as_deref().unwrap_or("it cannot serve its calls in time");
+        messages.push(format!("{actor} of type `{type_name}` is overloaded: {cause}"));
     }
     if actors.len() > NAMED_MAX {
         messages.push(format!("{} actors are overloaded in all", actors.len()));

@@ -3,6 +3,7 @@
 //! A client asks once on each connection, and the server then reports each change. So an idle client knows, too, and nothing is
 //! sent while nothing changes.
 
+pub(crate) mod failed_trees;
 pub(crate) mod outages;
 pub(crate) mod reports;
 
@@ -11,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use actor_wire::{IN_PAGE, lock, runtime::sleep};
 use bytes::Bytes;
 
-use self::{outages::Outages, reports::Askers};
+use self::{failed_trees::FailedTrees, outages::Outages, reports::Askers};
 use super::inspect::health::{is_ready, may_change_by_itself};
 use crate::{
     actors::freshness::RENEWAL_TIME,
@@ -22,6 +23,7 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct Readiness {
     pub(crate) outages: Outages,
+    pub(crate) failed_trees: FailedTrees,
     askers: Askers,
     watch: Mutex<WatchStage>,
 }

@@ -3,14 +3,15 @@
 use std::{sync::Arc, task::Waker};
 
 use actor_core::{
-    ActorId, ActorRef, ActorSystem, BoxFuture, CallError, DistributedActor, InvocationEncoder, NodeId, Postcard,
-    RemoteCall, Spawn, SpawnSystem, SystemError,
+    ActorId, ActorRef, ActorSystem, BoxFuture, CallError, DistributedActor, ExitReason, InvocationEncoder, NodeId,
+    Postcard, RemoteCall, Spawn, SpawnSystem, SystemError,
 };
 
 use super::construct::{ReservedName, Wanted};
 use crate::{
     client::{pending::PendingReply, request::Request, send::decode},
     extensions::cluster::{Member, Placement},
+    extensions::readiness::failed_trees::FailedTrees,
     message::arguments::{NodeDecoder, NodeEncoder},
     node::{Inner, Node, NodeStage},
     operation_names::NODE_INSTANCE,
@@ -161,6 +162,10 @@ impl SpawnSystem for Node {
 
     fn is_shutting_down(&self) -> bool {
         self.inner.stage() != NodeStage::Running
+    }
+
+    fn report_failed_tree(&self, reason: &ExitReason) -> Box<dyn FnOnce() + Send> {
+        FailedTrees::add(&self.inner, reason)
     }
 
     fn reread(&self, invocation: NodeEncoder) -> Result<NodeDecoder, SystemError> {

@@ -17,6 +17,7 @@ const PROBLEMS = {
   shared_store: "Another cluster uses the store", unreadable_state: "A state cannot be read", member_unreachable: "A member cannot be reached",
   failing_post: "Posts keep failing", store_damaged: "The store is damaged", unclaimed_states: "No type claims some stored states",
   unhandled_reminder: "A due reminder has no method", overloaded: "Overloaded", not_ready: "Not ready",
+  supervisor_failed: "A supervisor has failed", hanging_method: "A method hangs",
 };
 
 /** What the nodes report as their health. A problem that several of them have is listed once. */

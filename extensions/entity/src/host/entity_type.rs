@@ -1,6 +1,10 @@
 //! All that a host needs of the type of its entities. Only this file, and the encoding of states, is compiled for each type.
 
-use std::{any::Any, sync::Arc, time::SystemTime};
+use std::{
+    any::Any,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use actor_core::{
     ActorId, ActorSystem, AnyLocal, BoxFuture, DecodeContext, DistributedActor, HeldReply, Local, OnceId, PostMark,
@@ -224,6 +228,10 @@ impl<A: DistributedActor> Storage<A> for Entity<A::System> {
 
     fn key(&self) -> Option<Arc<str>> {
         Some(self.id.key().into())
+    }
+
+    fn idle_time(&self) -> Option<Duration> {
+        Some(self.host.settings.idle)
     }
 
     fn is_new(&self) -> bool {

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use actor_core::{ActorRef, Callable, ExitReason, SpawnSystem};
 
 use super::subgroups::Subgroups;
-use crate::{error::ChildError, lifecycle::GRACEFULLY, shared::Shared};
+use crate::{error::ChildError, lifecycle::Urgency, shared::Shared};
 
 /// A group of actors that start together, or not at all, and end together. When one of them ends, for whatever reason,
 /// all others are stopped.
@@ -74,13 +74,13 @@ impl<S: SpawnSystem> ActorGroup<S> {
         self.shared.reference(name).map_err(|error| if self.shared.is_ending() { ChildError::Ended } else { error })
     }
 
-    /// Stops the actor groups below this one, then its members, in reverse order. Waits until it has ended, and returns
-    /// the reason.
+    /// Stops the actor groups below this one, then its members, in reverse order. Each member first runs its queue, as in
+    /// [`Tree::stop`](crate::Tree::stop). Waits until the group has ended, and returns the reason.
     ///
     /// # Cancel safety
     /// Once the future has been polled, the actor group stops even if the future is dropped.
     pub async fn stop(&self) -> ExitReason {
-        self.shared.ask_to_stop(GRACEFULLY);
+        self.shared.ask_to_stop(Urgency::AfterQueue);
         self.ended().await
     }
 

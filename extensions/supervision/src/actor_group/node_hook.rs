@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use actor_core::{SpawnSystem, distributed_actor};
+use actor_core::{Context, SpawnSystem, distributed_actor};
 
-use crate::{lifecycle::GRACEFULLY, shared::Shared};
+use crate::shared::Shared;
 
 pub(super) struct NodeHook<S>(pub(super) Arc<Shared<S>>);
 
 #[distributed_actor(system = S, crate = actor_core, name = "actor_supervision::ActorGroup")]
 impl<S: SpawnSystem> NodeHook<S> {
     #[on_stop]
-    async fn end(&mut self) {
-        self.0.ask_to_stop(GRACEFULLY);
-        self.0.lifecycle.stopped().await;
+    async fn end(&mut self, #[ctx] ctx: &Context<Self>) {
+        self.0.stop_within_hook(ctx.system()).await;
     }
 }

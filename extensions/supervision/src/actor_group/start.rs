@@ -16,6 +16,7 @@ use crate::{
     builder::SupervisorBuilder,
     engine::{Engine, Plan},
     error::StartError,
+    lifecycle::Urgency,
     named::Named,
     owner::{TreeOwner, tie_of},
     policy::{Spec, Strategy},
@@ -64,7 +65,7 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
         let tie = match above {
             Above::Node(tie) => {
                 let hook = RestartableActor::of(system, NodeHook(shared.clone()), SpawnOptions::new().local_only());
-                engine.own_actor = Some(Box::new(hook));
+                engine.set_own_actor(hook);
                 tie
             }
             Above::Parent(siblings) if !siblings.add(&shared) => {
@@ -111,7 +112,7 @@ impl<S: SpawnSystem> Plan<S> for AllOrNothing<S> {
 
     async fn start(&mut self, engine: &mut Engine<S>) -> Result<(), StartError> {
         let shared = engine.shared.clone();
-        let started = either(self.start_members(engine), shared.lifecycle.until_asked()).await;
+        let started = either(self.start_members(engine), shared.lifecycle.until_asked(Urgency::AfterQueue)).await;
         started.map_err(|()| StartError::new(self.name(), ExitReason::new(Exit::Shutdown, "it was stopped")))?
     }
 
@@ -124,7 +125,7 @@ impl<S: SpawnSystem> Plan<S> for AllOrNothing<S> {
     }
 
     async fn stop(mut self, engine: &mut Engine<S>, reason: &ExitReason) {
-        self.subgroups.stop(&engine.shared.lifecycle).await;
+        self.subgroups.stop(&engine.shared.lifecycle, engine.final_urgency()).await;
         engine.remove_all(reason).await;
         // A resource may panic when it is dropped. The panic hook has reported that.
         let _ = catch_panic(|| self.members.resources.clear());

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use crate::{
-    lifecycle::{AT_ONCE, GRACEFULLY, Lifecycle},
+    lifecycle::{Lifecycle, Urgency},
     shared::Shared,
     time_limit::either,
 };
@@ -25,17 +25,24 @@ impl<S> Subgroups<S> {
     }
 
     /// Stops all of them at the same time, so that one that hangs does not use up the time of the others.
-    pub(super) async fn stop(&self, parent: &Lifecycle) {
+    pub(super) async fn stop(&self, parent: &Lifecycle, urgency: Urgency) {
         let groups = actor_wire::lock(&self.0).take().unwrap_or_default();
-        for group in groups.iter().rev() {
-            group.ask_to_stop(GRACEFULLY);
-        }
-        for group in groups.into_iter().rev() {
-            // An error means that the parent was asked to end at once before this group had ended.
-            if either(group.lifecycle.ended(), parent.until_asked_at_once()).await.is_err() {
-                group.ask_to_stop(AT_ONCE);
+        let all_ended = async {
+            for group in groups.iter().rev() {
                 group.lifecycle.ended().await;
             }
-        }
+        };
+        let pass_requests_on = async {
+            for next in [Urgency::AfterQueue, Urgency::AfterMethod, Urgency::AtOnce] {
+                if next > urgency {
+                    parent.until_asked(next).await;
+                }
+                for group in groups.iter().rev() {
+                    group.ask_to_stop(next.max(urgency));
+                }
+            }
+            std::future::pending::<()>().await;
+        };
+        let _ = either(pass_requests_on, all_ended).await;
     }
 }
