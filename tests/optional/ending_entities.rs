@@ -27,7 +27,7 @@ impl Diary {
     }
 
     #[on_stop(always)]
-    async fn flush(&mut self) {
+    async fn flush(&self) {
         sleep(2 * SECOND).await;
         note("stop");
     }

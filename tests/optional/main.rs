@@ -28,6 +28,7 @@ mod contract_protobuf;
 mod delivery;
 mod end_simulation;
 mod ending_entities;
+mod endings;
 mod execution;
 mod files;
 mod finding_entities;

@@ -30,7 +30,7 @@ impl Lamp {
     }
 
     #[on_stop]
-    async fn cool_down(&mut self) {
+    async fn cool_down(&self) {
         sleep(SECOND).await;
         note("stop");
     }

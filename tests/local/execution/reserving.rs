@@ -51,7 +51,7 @@ async fn a_dropped_reservation_fails_waiting_and_later_calls_with_the_cause() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stop_a_kill_and_a_shutdown_end_a_reservation_at_once() {
+async fn a_kill_a_shutdown_and_a_stop_without_work_end_a_reservation_at_once() {
     for end in ["stop", "kill", "shutdown"] {
         let node = node().await;
         let log = Log::default();
@@ -64,7 +64,11 @@ async fn a_stop_a_kill_and_a_shutdown_end_a_reservation_at_once() {
                 _ => node.shutdown().await,
             }
         };
-        assert_eq!(tokio::join!(biased; rig.takes(1, 0), ending).0, stopped(Outcome::NotExecuted), "{end}");
+        let called = match end {
+            "stop" => tokio::join!(biased; ending, rig.takes(1, 0)).1,
+            _ => tokio::join!(biased; rig.takes(1, 0), ending).0,
+        };
+        assert_eq!(called, stopped(Outcome::NotExecuted), "{end}");
         assert!(began.elapsed() < SECOND, "{end}");
         reserved.spawn(Rig::new(&log));
         sleep(10 * SECOND).await;

@@ -207,7 +207,7 @@ subject!(
     }
 
     #[on_stop]
-    async fn stop(&mut self) {
+    async fn stop(&self) {
         self.owned.iter().for_each(Owned::begins_to_end);
         sleep(self.books().plan.time(2)).await;
     }

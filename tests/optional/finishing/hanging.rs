@@ -8,7 +8,8 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, Delegated, distributed_actor,
+    ActorRef, Delegated, SpawnOptions, distributed_actor,
+    health::ProblemKind,
     intercept::{Ended, Intercepted, Interceptor, Rejection},
 };
 use tokio::time::{Instant, sleep, timeout};
@@ -76,6 +77,16 @@ impl Stuck {
     }
 
     #[distributed]
+    async fn import(&self, rows: u32) {
+        let end = DropGuard::new((), |()| self.note("dropped"));
+        for _ in 0..rows {
+            sleep(SECOND).await;
+        }
+        DropGuard::dismiss(end);
+        self.note("imported");
+    }
+
+    #[distributed(complete)]
     async fn wait_for(&self, other: ActorRef<Stuck>) {
         let _ = other.shared().timeout(100 * SECOND).await;
     }
@@ -83,6 +94,18 @@ impl Stuck {
     #[on_stop]
     fn leave(&mut self) {
         self.note("stopped");
+    }
+}
+
+/// Can be a cloned server.
+#[derive(Clone)]
+struct Server(Stuck);
+
+#[distributed_actor]
+impl Server {
+    #[distributed]
+    async fn serve(&self) {
+        self.0.clone().hang().await;
     }
 }
 
@@ -98,7 +121,7 @@ async fn call(stuck: &ActorRef<Stuck>, method: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_method_that_hangs_is_dropped_or_reported_three_timeouts_after_its_remote_caller_has_left() {
+async fn a_method_that_hangs_is_dropped_or_reported_whoever_its_caller_is() {
     let cases = [
         ("shared", true, 1),
         ("later", true, 1),
@@ -107,19 +130,81 @@ async fn a_method_that_hangs_is_dropped_or_reported_three_timeouts_after_its_rem
         ("complete_later", false, 0),
     ];
     for (method, is_dropped, warnings) in cases {
-        for is_remote in [true, false] {
+        // The caller leaves after 1 s, and has a timeout of 10 s.
+        for (is_remote, dropped_at) in [(true, 31), (false, 40)] {
             let (log, _guard) = Log::begin(Level::WARN);
             let [server, client] = Network::seeded(1).nodes().await;
             let stuck = Stuck::new();
             let near = server.spawn(stuck.clone());
             call(&if is_remote { client.resolve(near.id()).unwrap() } else { near.clone() }, method).await;
             sleep(300 * SECOND).await;
-            let expected = if is_dropped && is_remote { vec![("dropped", 31)] } else { vec![] };
+            let expected = if is_dropped { vec![("dropped", dropped_at)] } else { vec![] };
             assert_eq!(stuck.events(), expected, "{method}, remote: {is_remote}");
-            let lines = log.lines(&[&format!("Stuck::{method}`"), "still runs 30s", "`cancellable`"]);
-            assert_eq!(lines.len(), if is_remote { warnings } else { 0 }, "{method}: {}", log.text());
+            let lines = log.lines(&[&format!("Stuck::{method}`"), " 30s"]);
+            assert_eq!(lines.len(), warnings, "{method}: {}", log.text());
+            assert_eq!(server.health(), [], "nothing waits");
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_method_that_makes_progress_has_its_callers_whole_timeout_after_a_reset() {
+    for (rows, event) in [(120, ("imported", 120)), (1000, ("dropped", 630))] {
+        let network = Network::seeded(1);
+        let [server, client] = network.nodes().await;
+        let stuck = Stuck::new();
+        let near = server.spawn(stuck.clone());
+        let far: ActorRef<Stuck> = client.resolve(near.id()).unwrap();
+        let reset = async {
+            sleep(4 * SECOND).await;
+            network.reset(&server, &client);
+        };
+        tokio::join!(far.import(rows).timeout(600 * SECOND), reset).0.unwrap_err();
+        sleep(2000 * SECOND).await;
+        assert_eq!(stuck.events()[0], event);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_that_hangs_is_never_dropped_but_named_and_reported_if_others_wait() {
+    for case in ["actor", "cloned", "pool", "remote"] {
+        let (log, _guard) = Log::begin(Level::WARN);
+        let [server, client] = Network::seeded(1).nodes().await;
+        let stuck = Stuck::new();
+        let worker = Server(stuck.clone());
+        let (near, messages) = match case {
+            "actor" => (server.spawn(worker), 2),
+            "cloned" => (server.spawn_cloned_with(worker, SpawnOptions::new().concurrency(4)), 5),
+            "pool" => (server.spawn_pool_with(2, move || worker.clone(), SpawnOptions::new().never_blocks()), 3),
+            _ => (server.spawn_cloned(worker), 2000),
+        };
+        let reference = if case == "remote" { client.resolve(near.id()).unwrap() } else { near.clone() };
+        for _ in 0..messages {
+            reference.serve().send().unwrap();
+        }
+        sleep(20 * SECOND).await;
+        assert_eq!((server.health(), log.text()), (vec![], String::new()), "{case}");
+        sleep(3600 * SECOND).await;
+        assert_eq!(log.lines(&["Server::serve`", "may hang"]).len(), 1, "{case}: {}", log.text());
+        let [problem] = &server.health()[..] else { panic!("{case}: {:?}", server.health()) };
+        assert!(problem.kind == ProblemKind::HangingMethod && problem.message.contains("Server::serve"), "{problem}");
+        assert!(stuck.events().is_empty() && server.is_ready(), "{case}");
+        ActorRef::kill(&near).await.unwrap();
+        assert_eq!(server.health(), [], "{case}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_message_that_makes_progress_is_not_reported() {
+    let (log, _guard) = Log::begin(Level::WARN);
+    let node = Network::seeded(1).node().await;
+    let stuck = Stuck::new();
+    let actor = node.spawn(stuck.clone());
+    for _ in 0..2 {
+        actor.import(1000).send().unwrap();
+    }
+    sleep(900 * SECOND).await;
+    assert_eq!((node.health(), log.text(), stuck.events()), (vec![], String::new(), vec![]));
 }
 
 #[tokio::test(start_paused = true)]
@@ -133,14 +218,16 @@ async fn a_method_is_not_dropped_within_the_timeout_that_it_has_declared() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_method_is_not_dropped_while_the_method_that_has_called_it_waits() {
+async fn a_nested_call_is_dropped_after_its_own_timeout_and_not_after_the_deadline_that_it_inherits() {
     let [server, client] = Network::seeded(1).nodes().await;
-    let stuck = Stuck::new();
-    let near = server.spawn(stuck.clone());
-    let front = client.spawn(Stuck::new());
-    front.wait_for(client.resolve(near.id()).unwrap()).timeout(SECOND).await.unwrap_err();
-    sleep(300 * SECOND).await;
-    assert_eq!(stuck.events(), [("dropped", 130)]);
+    for home in [&server, &client] {
+        let stuck = Stuck::new();
+        let near = server.spawn(stuck.clone());
+        let front = home.spawn(Stuck::new());
+        front.wait_for(home.resolve(near.id()).unwrap()).timeout(SECOND).await.unwrap_err();
+        sleep(300 * SECOND).await;
+        assert_eq!(stuck.events(), [("dropped", 130)]);
+    }
 }
 
 struct Pause;

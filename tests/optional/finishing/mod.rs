@@ -1,6 +1,7 @@
 //! A method that has begun runs to its end, and can finish or undo its work through calls.
 
 mod errors;
+mod floods;
 mod hanging;
 mod states;
 mod transfers;

@@ -125,6 +125,42 @@ async fn no_timeout_leaves_a_transfer_between_idle_accounts_half_done() {
     }
 }
 
+/// Passes a deposit on, after a check that takes time.
+struct Clearing(ActorRef<Account>);
+
+#[distributed_actor]
+impl Clearing {
+    #[distributed]
+    async fn deposit(&self) -> Result<(), CallError> {
+        sleep(10 * MS).await;
+        self.0.add(1, MS).await
+    }
+
+    #[distributed]
+    async fn transfer(&self, through: ActorRef<Clearing>) -> Result<(), CallError> {
+        self.0.add(-1, 20 * MS).await?;
+        let _ = through.deposit().await;
+        Ok(())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_timeout_splits_a_transfer_whose_deposit_passes_one_more_service() {
+    let network = Network::seeded(1);
+    network.latency(MS);
+    let [home, other] = network.nodes().await;
+    for place in [&home, &other] {
+        let [from, to] = [(); 2].map(|()| home.spawn(Account::default()));
+        let clearing = place.spawn(Clearing(place.resolve(to.id()).unwrap()));
+        let bank = home.spawn(Clearing(from.clone()));
+        for timeout in 1..=60 {
+            let _ = bank.transfer(home.resolve(clearing.id()).unwrap()).timeout(timeout * MS).await;
+            sleep(SECOND).await;
+            assert_eq!((from.balance().await, to.balance().await), (Ok(-i64::from(timeout)), Ok(timeout.into())));
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_large_deposit_that_is_on_its_way_at_the_deadline_arrives() {
     let network = Network::seeded(1);

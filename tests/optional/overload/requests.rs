@@ -49,6 +49,8 @@ pub(super) struct Shop {
     backend: ActorRef<dyn Service>,
     /// The further services that each call passes. The last one does the work.
     way: Vec<ActorRef<dyn Service>>,
+    /// An idle actor that each order calls first.
+    first: Option<ActorRef<dyn Service>>,
     steps: u32,
     /// When an order has ended, whether it is whole, and whether it is in time.
     orders: Arc<Mutex<Vec<(Instant, bool, bool)>>>,
@@ -58,6 +60,9 @@ pub(super) struct Shop {
 impl Shop {
     #[distributed]
     pub(super) async fn order(&self, #[ctx] ctx: &Context<Self>, ms: u32) -> Result<(), String> {
+        if let Some(first) = &self.first {
+            first.work(0).await.map_err(|error| error.to_string())?;
+        }
         self.step(ms).await?;
         let done = Mutex::new(1);
         let deadline = ctx.deadline().unwrap();
@@ -75,7 +80,13 @@ impl Shop {
 
 impl Shop {
     pub(super) fn new(backend: &ActorRef<dyn Service>, steps: u32) -> Self {
-        Self { backend: ActorRef::with_credential(backend, TOKEN), way: Vec::new(), steps, orders: Arc::default() }
+        Self {
+            backend: ActorRef::with_credential(backend, TOKEN),
+            way: Vec::new(),
+            first: None,
+            steps,
+            orders: Arc::default(),
+        }
     }
 
     async fn step(&self, ms: u32) -> Result<(), String> {
@@ -115,6 +126,8 @@ struct Case {
     is_limited: bool,
     /// The number of services between the front and the backend.
     hops: usize,
+    /// `true` if the front first calls an idle actor, and so has work to finish in all its calls of the backend.
+    calls_idle_actor: bool,
 }
 
 struct Scene {
@@ -144,7 +157,17 @@ impl Case {
     fn draw(seed: u64, is_production: bool, timeout: Duration) -> Self {
         let kind = Kind::ALL[seed as usize % 5];
         let way = [Way::Local, Way::Lookup, Way::Service, Way::Replicas][seed as usize % 4];
-        Self { seed, kind, way, is_production, steps: 2 + (seed % 3) as u32, timeout, is_limited: false, hops: 0 }
+        Self {
+            seed,
+            kind,
+            way,
+            is_production,
+            steps: 2 + (seed % 3) as u32,
+            timeout,
+            is_limited: false,
+            hops: 0,
+            calls_idle_actor: false,
+        }
     }
 
     async fn scene(self, places: u32) -> Scene {
@@ -170,6 +193,9 @@ impl Case {
             Way::Replicas => front.replicas(nodes.iter().map(Node::address).collect::<Vec<_>>(), "backend").unwrap(),
         };
         let mut shop = Shop::new(&backend, self.steps);
+        if self.calls_idle_actor {
+            shop.first = Some(front.spawn_cloned(Plain::default()).into());
+        }
         for _ in 0..self.hops {
             let next = std::mem::replace(&mut shop.backend, front.spawn_cloned(Plain::default()).into());
             shop.way.insert(0, next);
@@ -237,6 +263,18 @@ async fn a_concurrency_on_the_front_keeps_the_goodput_of_each_shape() {
         let (case, load) = draw_shape(seed);
         // With more places, each call is longer, and eight of them take more than half of the shortest deadline.
         failures.extend(Case { is_limited: true, hops: seed as usize / 3 % 3, ..case }.offer(2, load).await);
+    }
+    assert_eq!(failures, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_goals_hold_if_a_request_first_calls_an_idle_actor() {
+    let mut failures = Vec::new();
+    for seed in seeds(30) {
+        let (case, load) = draw_shape(seed);
+        let case = Case { calls_idle_actor: true, hops: seed as usize / 3 % 3, ..case };
+        failures.extend(Case { is_limited: true, ..case }.offer(2, load).await);
+        failures.extend(Case { hops: 0, ..case }.offer(4, load).await);
     }
     assert_eq!(failures, [""; 0]);
 }

@@ -67,7 +67,7 @@ impl Tally {
     }
 
     #[on_stop]
-    async fn stop_slowly(&mut self) {
+    async fn stop_slowly(&self) {
         tokio::time::sleep(Duration::from_millis(50)).await;
         EVENTS.lock().unwrap().push((self.number, "stopped"));
     }
