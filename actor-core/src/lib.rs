@@ -104,6 +104,7 @@ pub use self::{
         delegated::Delegated,
         encoding::encode_result,
         link_signal::LinkSignal,
+        main_backlog::MainBacklog,
         method::{CallResult, DeclaredOf, Method, Returned, ThrownOf, ValueOf},
         presence::Presence,
         protocol::{Protocol, ProtocolContext},

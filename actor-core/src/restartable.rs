@@ -340,9 +340,9 @@ where
         }
     }
 
-    /// Asks the actor to stop in order when it has run the calls and messages that it has accepted. [`stop`](Self::stop) cuts that short.
+    /// Asks the actor to stop in order when it has run the calls and messages that it has accepted. [`end_queue`](Self::end_queue) cuts that short.
     ///
-    /// Returns a future that has to be polled, and that completes when the last of them has begun. Returns `None` if it has already.
+    /// Returns a future that has to be polled until they have run or the actor has ended. Returns `None` if nothing is queued.
     #[must_use]
     pub fn stop_after_queue(&self) -> Option<BoxFuture<'static, ()>> {
         if self.gate.as_ref().is_some_and(|gate| !gate.is_open()) {
@@ -352,7 +352,16 @@ where
         AnyLocal(Counted::new(self.cell.clone())).stop_after_accepted()
     }
 
-    /// Returns `true` if a task waits for the actor's end, or another actor monitors it or is linked to it.
+    /// Does what [`stop`](Self::stop) does, but also lets a main task finish its present message.
+    pub fn end_queue(&self) {
+        let context = self.cell.shown_context();
+        let backlog = context.as_ref().and_then(|context| context.main_backlog.get());
+        if !backlog.is_some_and(|backlog| backlog.stop_after_message()) {
+            self.stop();
+        }
+    }
+
+    /// Returns `true` if a local task waits for the actor's end, or another actor monitors it or is linked to it.
     #[must_use]
     pub fn is_watched(&self) -> bool {
         self.cell.listeners.get().is_some_and(|listeners| listeners.is_watched())

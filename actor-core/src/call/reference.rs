@@ -190,7 +190,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     pub fn terminated(&self) -> Termination {
         let target = self.target();
         match target.as_local() {
-            Some(local) => Termination { ended: Ended::Waiting(local.0.ended()) },
+            Some(local) => Termination { ended: Ended::Waiting(local.0.watched()) },
             None => watched(target),
         }
     }

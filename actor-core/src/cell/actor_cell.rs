@@ -338,8 +338,6 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Waits for the end of the actor, without keeping it alive.
     pub(crate) fn ended(&self) -> std::pin::Pin<Box<dyn Future<Output = Terminated> + Send + Sync>> {
         let listeners = self.listeners().clone();
-        listeners.watchers.fetch_add(1, Relaxed);
-        let listeners = DropGuard::new(listeners, |listeners| _ = listeners.watchers.fetch_sub(1, Relaxed));
         let me = self.me.clone();
         Box::pin(async move {
             let _wait = record_wait(|| {
@@ -348,6 +346,18 @@ impl<S: ActorSystem> ActorCell<S> {
                 (waits, WaitFor::End(Box::new(has_begun)))
             });
             listeners.terminated.wait().await.clone()
+        })
+    }
+
+    /// Does what [`ended`](Self::ended) does, for the program itself.
+    pub(crate) fn watched(&self) -> BoxFuture<'static, Terminated> {
+        self.listeners().watchers.fetch_add(1, Relaxed);
+        let watcher =
+            DropGuard::new(self.listeners().clone(), |listeners| _ = listeners.watchers.fetch_sub(1, Relaxed));
+        let ended = self.ended();
+        Box::pin(async move {
+            let _watcher = watcher;
+            ended.await
         })
     }
 

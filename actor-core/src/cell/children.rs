@@ -313,12 +313,12 @@ fn is_called_by<S: ActorSystem>(cell: &ActorCell<S>, actors: &Reach) -> bool {
 }
 
 impl<S: ActorSystem> CellCore<S> {
-    /// Makes this context known, so that a shutdown finds its children and its main work while the actor's state is in use.
+    /// Makes this context known, so that a shutdown finds its children, its ties and its main work while the actor's state is in use.
     pub(crate) fn show_context(&self, context: &Arc<SharedContext<S>>) {
         self.listeners().link_state().context = Arc::downgrade(context);
     }
 
-    pub(super) fn shown_context(&self) -> Option<Arc<SharedContext<S>>> {
+    pub(crate) fn shown_context(&self) -> Option<Arc<SharedContext<S>>> {
         self.listeners.get()?.link_state().context.upgrade()
     }
 

@@ -7,7 +7,7 @@
 use std::{
     future::poll_fn,
     mem,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
     task::{Context, Poll, Wake, Waker},
 };
 
@@ -213,7 +213,10 @@ impl<S: ActorSystem> Drop for ClonedCall<S> {
                 self.server.refuse(job.into(), self.server.stopped());
                 CellState::end(Some(clone));
             }
-            Stage::Waiting(method) => drop_safely(method),
+            Stage::Waiting(method) => {
+                self.server.listeners().has_cut_method.store(true, Relaxed);
+                drop_safely(method);
+            }
             Stage::Ended => {}
         }
     }

@@ -54,7 +54,7 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) has_cut_method: AtomicBool,
     /// `true` for the front of a pool, and for a supervisor. The actors that they stop report their own hooks.
     pub(crate) hook_only_stops_others: AtomicBool,
-    /// How many futures wait for `terminated`.
+    /// How many futures of the program wait for `terminated`.
     pub(crate) watchers: AtomicUsize,
     /// The replies that the actor has delegated, if its system has no pool.
     pub(crate) delegations: OnceLock<Box<Delegations>>,
@@ -72,7 +72,7 @@ pub(crate) struct LinkState<S: ActorSystem> {
     /// `true` while the start hook of that state runs, if the actor may be restarted.
     pub(crate) is_starting: bool,
     pub(crate) links: LinkTable<S>,
-    /// The shared part of the context, if that has children or main work.
+    /// The shared part of the context, if that has children, ties or main work.
     pub(crate) context: Weak<SharedContext<S>>,
 }
 

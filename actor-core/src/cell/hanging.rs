@@ -1,7 +1,6 @@
 //! Recognizes methods that hang, so that they neither pile up nor go unseen.
 //!
-//! A method runs on when its caller has left. It *hangs* if it still runs the grace time after that caller's own timeout, or if nothing
-//! wakes it for the grace time. [`IfHanging`] says which of the two counts, and what follows.
+//! A method runs on when its caller has left. A [`Finding`] is a sign that it *hangs*, and [`IfHanging`] says what follows.
 
 use std::{
     sync::{
@@ -57,10 +56,21 @@ pub(crate) enum IfHanging {
     Drop,
     /// It is logged at those times. To drop it would leave its actor half changed.
     Warn,
-    /// It may be a long job, so it is only logged, and only when nothing wakes it.
+    /// It may be a long job, so it is only logged, and not for its caller's timeout.
     WarnIfIdle,
     /// It has the option `complete`, which turns the log line off.
     Show,
+}
+
+/// Why a method seems to hang.
+#[derive(Clone, Copy, PartialEq)]
+enum Finding {
+    /// It still runs the grace time after its caller's own timeout.
+    Overdue,
+    /// Nothing has woken it for the grace time.
+    Idle,
+    /// It is being woken, as by a loop that retries, while calls time out behind it.
+    LetsCallsFail,
 }
 
 /// A method for which no caller waits.
@@ -68,7 +78,6 @@ struct Alone {
     since: Instant,
     /// When it hangs even if it is still being woken.
     overdue_at: Instant,
-    idle_max: Duration,
     woken_at: Instant,
     wakes: Arc<Wakes>,
     /// The time for which the timer was set.
@@ -156,13 +165,10 @@ impl HangWatch {
             Some(times) if call.if_hanging.follows_timeout() => later(times.own_end(), call.time_after_timeout(times)),
             _ => later(now, FOR_EVER),
         };
-        // A local caller that leaves early has chosen to, and the method keeps its whole time.
-        let may_idle = call.caller == Caller::Local && call.if_hanging.follows_timeout();
         self.expiry = Expiry::Passed;
         self.alone = Some(Box::new(Alone {
             since: now,
             overdue_at,
-            idle_max: if may_idle { FOR_EVER } else { call.time_to_finish() },
             woken_at: now,
             wakes: Arc::new(Wakes { is_woken: AtomicBool::new(false), task: Mutex::new(Waker::noop().clone()) }),
             timer_at: now,
@@ -178,14 +184,24 @@ impl HangWatch {
         }
         if alone.wakes.is_woken.swap(false, Relaxed) {
             alone.woken_at = now();
-            if alone.woken_at < alone.overdue_at {
+            if call.lets_calls_fail(alone) {
+                call.report(alone, Finding::LetsCallsFail);
+            } else if alone.woken_at < alone.overdue_at {
                 alone.hang = None;
             }
         }
-        while alone.hang.is_none() {
+        loop {
             // Wakes only put this time off, so the timer is not set again for each of them.
-            let due = alone.overdue_at.min(later(alone.woken_at, alone.idle_max));
-            if matches!(self.expiry, Expiry::Passed) {
+            let idle_at = later(alone.woken_at, call.time_to_finish());
+            let is_idle_news = alone.hang.is_none() || call.is_dropped_for(Finding::Idle);
+            let (due, finding) = if is_idle_news && idle_at < alone.overdue_at {
+                (idle_at, Finding::Idle)
+            } else if alone.hang.is_none() || call.is_dropped_for(Finding::Overdue) {
+                (alone.overdue_at, Finding::Overdue)
+            } else {
+                return Poll::Pending;
+            };
+            if matches!(self.expiry, Expiry::Passed) || due < alone.timer_at {
                 self.expiry = Expiry::Timer(call.actor.system.sleep_until(due));
                 alone.timer_at = due;
             }
@@ -193,13 +209,12 @@ impl HangWatch {
             if alone.timer_at < due {
                 continue;
             }
-            call.log(alone);
-            if call.if_hanging == IfHanging::Drop {
+            if call.is_dropped_for(finding) {
+                call.log(finding);
                 return Poll::Ready(());
             }
-            alone.hang = Some(call.show(alone.since));
+            call.report(alone, finding);
         }
-        Poll::Pending
     }
 }
 
@@ -221,8 +236,44 @@ impl<S: ActorSystem> WatchedCall<'_, S> {
         if times.own_timeout().saturating_add(grace) < declared { declared } else { grace }
     }
 
+    /// A local caller that leaves early has chosen to, so its method keeps the whole time.
+    fn is_dropped_for(&self, finding: Finding) -> bool {
+        let counts = finding == Finding::Overdue || (finding == Finding::Idle && self.caller == Caller::Remote);
+        counts && self.if_hanging == IfHanging::Drop
+    }
+
+    /// Returns the cell in whose mailbox calls wait for the method.
+    fn queue(&self) -> Option<Arc<ActorCell<S>>> {
+        let cell = self.cell.upgrade()?;
+        Some(cell.owner().and_then(|owner| owner.front()).unwrap_or(cell))
+    }
+
+    /// Returns `true` if the method has been alone for the grace time, and a queued call has been given up within that time.
+    fn lets_calls_fail(&self, alone: &Alone) -> bool {
+        let Some(recently) = alone.woken_at.checked_sub(self.time_to_finish()) else { return false };
+        alone.since <= recently && self.queue().is_some_and(|queue| queue.has_lost_call(recently))
+    }
+
+    /// Shows a method that is not dropped to tools, unless it is shown already. Logs it, unless its drop will do that.
+    fn report(&self, alone: &mut Alone, finding: Finding) {
+        if alone.hang.is_some() {
+            return;
+        }
+        if self.if_hanging != IfHanging::Drop {
+            self.log(finding);
+        }
+        let queue = self.queue();
+        let actor = queue.as_ref().map_or(&self.actor.id, |queue| &queue.id).to_string();
+        let (queue, since) = (queue.as_ref().map_or_else(Weak::new, Arc::downgrade), alone.since);
+        let has_queue = move || queue.upgrade().is_some_and(|queue| queue.has_kept_waiting(since));
+        let hang = alone.hang.insert(Arc::new(Hang { actor, method: self.method, has_queue: Box::new(has_queue) }));
+        if let Some(statistics) = self.actor.system.statistics() {
+            statistics.hanging.add(hang);
+        }
+    }
+
     /// Logs the method, once a minute.
-    fn log(&self, alone: &Alone) {
+    fn log(&self, finding: Finding) {
         static WITHOUT_STATISTICS: LogLimit = LogLimit::new();
         let advice = match self.if_hanging {
             IfHanging::Drop => {
@@ -232,36 +283,26 @@ impl<S: ActorSystem> WatchedCall<'_, S> {
             IfHanging::Warn => {
                 "and holds up its actor; give its waits a timeout, or mark it `cancellable` to end it with its caller"
             }
-            IfHanging::WarnIfIdle => "and may hang; it is not dropped, so give its waits a timeout",
+            IfHanging::WarnIfIdle => {
+                "and may hang; it is not dropped, so give its waits a timeout, or mark it `complete` if it is a long job"
+            }
             IfHanging::Show => return,
         };
         let name = self.method.name();
         let lines = self.actor.system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.hanging.lines);
         let Some(line) = lines.admit(name) else { return };
-        let idle_max = alone.idle_max;
-        let finding = match self.times {
-            Some(times) if alone.timer_at >= alone.overdue_at => {
+        let time = self.time_to_finish();
+        let finding = match (finding, self.times) {
+            (Finding::Overdue, Some(times)) => {
                 format!("still runs {:?} after its caller's timeout", self.time_after_timeout(times))
             }
+            (Finding::LetsCallsFail, _) => format!("has run for {time:?} without a caller while queued calls time out"),
             _ if self.if_hanging.follows_timeout() => {
-                format!("still runs {idle_max:?} after its caller has left and it was last woken")
+                format!("still runs {time:?} after its caller has left and it was last woken")
             }
-            _ => format!("has not been woken for {idle_max:?}"),
+            _ => format!("has not been woken for {time:?}"),
         };
         tracing::warn!(target: "distributed_actor", actor = %self.actor.id, skipped = line.skipped, "`{name}` {finding}, {advice}");
-    }
-
-    /// Shows the method to tools until the result is dropped. Calls that have been given up `since` then count as waiting.
-    fn show(&self, since: Instant) -> Arc<Hang> {
-        let front = self.cell.upgrade().and_then(|cell| cell.owner()?.front());
-        let actor = front.as_ref().map_or(&self.actor.id, |front| &front.id).to_string();
-        let queue = front.map_or_else(|| self.cell.clone(), |front| front.me.clone());
-        let has_queue = move || queue.upgrade().is_some_and(|queue| queue.has_kept_waiting(since));
-        let hang = Arc::new(Hang { actor, method: self.method, has_queue: Box::new(has_queue) });
-        if let Some(statistics) = self.actor.system.statistics() {
-            statistics.hanging.add(&hang);
-        }
-        hang
     }
 }
 

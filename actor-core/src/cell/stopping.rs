@@ -1,12 +1,16 @@
 //! Stops actors without losing the work that they have accepted, or kills them.
 
-use std::{future::poll_fn, mem::DropGuard, pin::pin, sync::Arc, task::Poll};
+use std::{
+    future::pending,
+    mem::DropGuard,
+    sync::{Arc, Weak},
+};
 
 use actor_wire::LogLimit;
 
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, CancelToken, SystemError, Terminated, WeakAnyLocal,
-    cell::{ActorCell, Envelope, Job, enqueue::Stop, mailbox::MailboxItem},
+    cell::{ActorCell, Envelope, Job, enqueue::Stop, mailbox::MailboxItem, ties::Ties},
     context::{
         cancel::{CancelOnDrop, Latch},
         wait_recording::await_request,
@@ -70,7 +74,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Returns a wait for the work that the actor's main task has been handed, if there is any.
     pub(crate) fn main_backlog(&self) -> Option<BoxFuture<'static, ()>> {
-        self.shown_context()?.main_backlog.get()?()
+        self.shown_context()?.main_backlog.get()?.accepted()
     }
 
     /// Logs a queued call that has failed because this actor awaits the end of the actor that has made it.
@@ -110,44 +114,51 @@ impl<S: ActorSystem> AnyLocal<S> {
 
     /// Stops a restartable actor when it has run what it has accepted. Its mailbox stays open.
     ///
-    /// The result, which has to be polled, completes when the last of that work has begun. `None` if it has already.
+    /// The result, which has to be polled, completes when that work has run. `None` if nothing is queued.
     pub(crate) fn stop_after_accepted(self) -> Option<BoxFuture<'static, ()>> {
         let cell = self.0.arc();
-        cell.mailbox.stop_input();
-        cell.wake_running();
-        if cell.shown_context().is_some_and(|context| context.main_backlog.get().is_some()) {
-            return Some(Box::pin(self.stop_after_main_backlog()));
-        }
-        if !self.has_work() {
+        // The queue has had its time, and must not use up that of the hooks.
+        if cell.system.settings().has_missed_drain() {
             cell.stop();
             return None;
         }
-        // A pool holds its first job outside the queue, and does not begin it once it stops.
-        let has_queue = cell.has_queued_call() || cell.belongs_to_pool();
+        let context = cell.shown_context();
+        let has_ties = context.as_ref().and_then(|context| context.ties.get()).is_some_and(Ties::announce_final_stop);
+        let has_main_backlog = context.is_some_and(|context| context.main_backlog.get().is_some());
+        // A pool holds its first job outside the queue.
+        let has_queue = self.has_work() && (cell.has_queued_call() || cell.belongs_to_pool());
+        cell.mailbox.stop_input();
+        cell.wake_running();
         let passed = Arc::<Latch>::default();
-        let reached = passed.clone();
-        let me = cell.me.clone();
-        self.mark(move || {
-            if let Some(me) = me.upgrade() {
-                me.stop();
+        if self.has_work() {
+            let reached = passed.clone();
+            let me = if has_main_backlog { Weak::new() } else { cell.me.clone() };
+            self.mark(move || {
+                if let Some(me) = me.upgrade() {
+                    me.stop();
+                }
+                reached.set();
+            });
+        } else {
+            passed.set();
+            if !has_main_backlog {
+                cell.stop();
             }
-            reached.set();
-        });
-        let last_begun = async move {
-            let mut all_begun = pin!(cell.mailbox.all_begun());
-            poll_fn(|cx| if passed.poll(cx.waker()) { Poll::Ready(()) } else { all_begun.as_mut().poll(cx) }).await;
-        };
-        if has_queue { Some(Box::pin(last_begun)) } else { None }
-    }
-
-    async fn stop_after_main_backlog(self) {
-        if let Some(passed) = self.passed() {
+        }
+        if !has_queue && !has_main_backlog && !has_ties {
+            return None;
+        }
+        Some(Box::pin(async move {
             passed.wait().await;
-        }
-        if let Some(backlog) = self.0.main_backlog() {
-            backlog.await;
-        }
-        self.0.stop();
+            if let Some(backlog) = cell.main_backlog() {
+                backlog.await;
+            }
+            cell.stop();
+            // The tied actors run their queues after this state has ended.
+            if has_ties {
+                pending::<()>().await;
+            }
+        }))
     }
 
     /// Waits until a stored actor that was asked to stop has been unloaded. Does not load it again.

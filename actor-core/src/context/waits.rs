@@ -142,7 +142,7 @@ impl Waits {
                 || caller.waiting_names().any(|name| reach.contains_name(&name))
         };
         let waits = self.current();
-        let mut ends = waits.iter().filter(|wait| matches!(wait.awaited, WaitFor::End(_)));
+        let mut ends = waits.iter().filter(|wait| matches!(wait.awaited, WaitFor::End(_) | WaitFor::Request));
         ends.find(waits_for_caller).is_some_and(|wait| !wait.has_failed_call.swap(true, Relaxed))
     }
 

@@ -4,6 +4,7 @@ use std::{
     any::{TypeId, type_name},
     fmt,
     marker::PhantomData,
+    sync::atomic::Ordering::Relaxed,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -195,6 +196,7 @@ impl<A: DistributedActor> Context<A> {
     /// If the actor is not an entity, and under `#[on_stop]`.
     pub fn delete(&self) {
         self.saved_part("delete").with_effects(|effects| effects.deletes = true);
+        self.shared().is_deleted.store(true, Relaxed);
     }
 
     /// [Deletes](Self::delete) this entity after this time, unless this is called again before.

@@ -225,9 +225,14 @@ impl<S: ActorSystem> Shutdown<S> {
     ///
     /// The hook of an actor without references counts as accepted work: it may still call its children, and other actors.
     pub async fn drain(&mut self, steps: &dyn ShutdownSteps<S>, deadline: Instant) {
-        if now() >= deadline {
-            return;
+        let has_drained = now() < deadline && self.drain_until(steps, deadline).await;
+        if !has_drained && let Some(pool) = own_pool(&self.0.system) {
+            pool.has_missed_drain.store(true, Relaxed);
         }
+    }
+
+    /// Returns `false` if the deadline comes first.
+    async fn drain_until(&mut self, steps: &dyn ShutdownSteps<S>, deadline: Instant) -> bool {
         if let Some(pool) = own_pool(&self.0.system) {
             pool.is_draining.store(true, Relaxed);
         }
@@ -239,7 +244,7 @@ impl<S: ActorSystem> Shutdown<S> {
                 }
             }
         };
-        until(steps, deadline, drained).await;
+        until(steps, deadline, drained).await.is_some()
     }
 
     /// Runs the `on_stop` hooks, and what they send and spawn. Supervisors stop their own children.

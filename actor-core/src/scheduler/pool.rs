@@ -79,6 +79,8 @@ pub(crate) struct ReadyPool {
     pub(crate) is_leaving: AtomicBool,
     /// `true` once the system waits for its actors, in order to shut down.
     pub(crate) is_draining: AtomicBool,
+    /// `true` if accepted work was left when the drain time was over.
+    pub(crate) has_missed_drain: AtomicBool,
     /// Set once the system has warned of a timeout that is too long.
     pub(crate) has_shortened: AtomicBool,
 }

@@ -164,6 +164,10 @@ impl Settings {
         self.pool.as_ref().is_some_and(|pool| pool.is_draining.load(Relaxed))
     }
 
+    pub(crate) fn has_missed_drain(&self) -> bool {
+        self.pool.as_ref().is_some_and(|pool| pool.has_missed_drain.load(Relaxed))
+    }
+
     pub(crate) fn provided<T: 'static>(&self) -> Option<&T> {
         self.provided.iter().find_map(|Provided(value)| value.downcast_ref())
     }

@@ -2,7 +2,10 @@
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, OnceLock, Weak, atomic::AtomicBool},
+    sync::{
+        Arc, Mutex, OnceLock, Weak,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
 use actor_wire::lock;
@@ -117,6 +120,7 @@ impl<S: ActorSystem> Default for SharedContext<S> {
             tasks: Cohort::default(),
             ties: OnceLock::new(),
             is_singleton: AtomicBool::new(false),
+            is_deleted: AtomicBool::new(false),
             entity: OnceLock::new(),
         }
     }
@@ -154,9 +158,10 @@ impl<S: ActorSystem> SharedContext<S> {
     /// Cancels all tasks of the state. Taking the list also marks the state as ended, so that no further task starts.
     fn cancel_tasks(&self) {
         let tokens = lock(&self.tokens).take();
-        // A task can tell this from a cancellation by the program.
+        // A task can tell an abort from the choice of the program.
+        let is_chosen = self.is_deleted.load(Relaxed);
         for token in tokens.iter().flatten().filter(|token| !token.is_cancelled()) {
-            token.abort();
+            if is_chosen { token.cancel() } else { token.abort() }
         }
     }
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
+    ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, MainBacklog, Presence,
     cell::{ActorCell, Counted, ViewOf, ties::Ties},
     scheduler::{actor_runtime::ActorRuntime, cohort::Cohort},
     system::target::ReferenceOptions,
@@ -65,7 +65,7 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     /// Kept only for an actor with a method under `#[on_stop]`.
     pub(crate) hook_stage: Mutex<HookStage>,
     /// See [`await_backlog_at_end`](crate::await_backlog_at_end).
-    pub(crate) main_backlog: OnceLock<Box<MainBacklog>>,
+    pub(crate) main_backlog: OnceLock<Arc<dyn MainBacklog>>,
     /// The last value passed to `want_restart`.
     pub(crate) wants_restart: Mutex<Option<bool>>,
     /// The tokens of the actor's tasks. `None` once the state has ended.
@@ -75,6 +75,8 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     /// Set once work has been tied to the state.
     pub(crate) ties: OnceLock<Ties>,
     pub(crate) is_singleton: AtomicBool,
+    /// `true` once an entity has deleted itself, so that nothing waits for its timers.
+    pub(crate) is_deleted: AtomicBool,
     /// What only the contexts of entities have.
     pub(crate) entity: OnceLock<Box<dyn Any + Send + Sync>>,
 }
@@ -91,8 +93,6 @@ pub(crate) enum HookStage {
     /// The stop hook has returned, has panicked, or has run out of time.
     Over,
 }
-
-type MainBacklog = dyn Fn() -> Option<BoxFuture<'static, ()>> + Send + Sync;
 
 /// The actor that a proxy calls: its id, its system and, if it lives in this process, its local handle.
 pub struct Target<A: ?Sized + Callable>(pub(crate) TargetPlace<A>);

@@ -5,7 +5,7 @@
 //! | topic | files |
 //! |---|---|
 //! | actors, their methods and their dispatch tables | `actor.rs`, `method.rs`, `entry.rs`, `constructor.rs`, `cloned_server.rs` |
-//! | handles, the target of a proxy, and the future of an end | `handles.rs`, `target.rs`, `context_state.rs`, `termination.rs` |
+//! | handles, the target of a proxy, and the future of an end | `handles.rs`, `target.rs`, `context_state.rs`, `main_backlog.rs`, `termination.rs` |
 //! | arguments and results | `encoding.rs`, `any_result.rs`, `delegated.rs`, `packed.rs`, `stream_arguments.rs` |
 //! | what a system carries to its peers | `remote_call.rs`, `caller_types.rs`, `link_signal.rs` |
 //! | what only a node does, and the defaults of optional abilities | `internals.rs`, `abilities.rs` |
@@ -51,6 +51,7 @@ pub(crate) mod kind;
 pub(crate) mod link_signal;
 pub(crate) mod local_method;
 pub(crate) mod local_only;
+pub(crate) mod main_backlog;
 pub(crate) mod method;
 pub(crate) mod packed;
 pub(crate) mod presence;

@@ -38,12 +38,13 @@ impl<F: Future<Output = Terminated> + Unpin> Future for Ended<F> {
 
 /// Asks a remote actor to stop at this time.
 pub(crate) fn stop_remote<A: ?Sized + Callable>(target: &Target<A>, time: StopTime) -> Termination {
-    if internals::is_entity(target.system(), target.id()) {
-        return Termination::of_unloading(abilities::request_stop(target.system(), target.id(), time));
-    }
-    // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
-    let ended = watched(target);
-    let ended = ended.unless_refused(abilities::request_stop(target.system(), target.id(), time));
+    let request = || abilities::request_stop(target.system(), target.id(), time);
+    let ended = if internals::is_entity(target.system(), target.id()) {
+        Termination::of_unloading(request())
+    } else {
+        // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
+        watched(target).unless_refused(request())
+    };
     // Its queued calls may call the waiting actor back, which then has to recognize them.
     let waits = Arc::<Waits>::default();
     waits.name.get_or_init(|| target.id().to_string());

@@ -101,6 +101,9 @@ pub(crate) trait Extension: Any + Send + Sync {
 
     /// Called when the node closes, before its actors are stopped. The extension drops whatever refers to the node.
     fn closed(&self) {}
+
+    /// Called if the runtime ends before the node has closed. The extension ends its own actors, so that their hooks run.
+    fn runtime_ended(&self) {}
 }
 
 /// Claims ids that are not those of plain actors, and takes their requests.

@@ -479,8 +479,7 @@ impl Node {
     ///   messages to a service or an entity may have more of them queued behind its calls. If it falls silent while it is making
     ///   calls, the node waits until its connection ends.
     /// - **Accepted work** includes the messages that it sends on, through a chain of at least 32 actors, and the messages of
-    ///   processes. Inputs stop, but a single
-    ///   timer or future still delivers while a delegated reply is pending.
+    ///   processes. Inputs stop, but a single timer or future still delivers while a delegated reply is pending.
     /// - **Stop hooks** begin with those of actors that have lost their last reference. The hooks of children run side by side.
     ///   Unsupervised actors without a hook serve calls and messages until all hooks have ended. If an actor is still running a
     ///   one-way message, a local call or a `complete` method, only `#[on_stop(always)]` runs, up to its first await.

@@ -159,6 +159,9 @@ impl Inner {
 
     /// Lets the stop hooks run although the runtime has ended. The node itself may never be dropped, as when an actor holds it.
     fn stop_actors_with_hooks(&self) {
+        for extension in self.extensions.iter() {
+            extension.runtime_ended();
+        }
         let mut actors: Vec<_> = self.actors.steps().flatten().map(|(_, actor)| actor).collect();
         actors.retain(|actor| actor.visit(AnyLocal::has_on_stop) == Some(true));
         WeakAnyLocal::stop_all_now(&actors);

@@ -55,7 +55,7 @@ impl Handle {
         let mut has_looked = false;
         poll_fn(move |cx| {
             // A process that always finds something lets others run now and then.
-            if !has_budget(cx) {
+            if !has_budget(cx) || self.stops_instead() {
                 return Poll::Pending;
             }
             // The queues need only one look. After it, `poll_arrived` returns this mailbox's next message instead of
@@ -86,7 +86,7 @@ impl Handle {
         let mut first = None;
         while first.is_none() {
             if !self.inbox.collect(&mut self.arrived, Some(cx.waker()), Awaited::Work) {
-                self.current = None;
+                self.rest();
                 return Poll::Pending;
             }
             for letter in self.arrived.drain(..) {
@@ -112,6 +112,9 @@ impl Handle {
         awaited: Awaited,
         mut find: impl FnMut(&Queues, u64) -> Option<F>,
     ) -> Poll<F> {
+        if awaited == Awaited::Work && self.stops_instead() {
+            return Poll::Pending;
+        }
         loop {
             if *from < self.queues.next() {
                 if let Some(found) = find(&self.queues, *from) {
@@ -152,11 +155,27 @@ impl Handle {
         Some(message)
     }
 
+    /// Notes that the process has found nothing to do.
+    fn rest(&mut self) {
+        self.current = None;
+        self.stops_instead();
+    }
+
+    /// Stops the process, and returns `true`, if it may take no further work.
+    fn stops_instead(&mut self) -> bool {
+        let has_to_stop = self.inbox.has_to_stop.load(Relaxed);
+        if has_to_stop {
+            self.current = None;
+            self.context.stop();
+        }
+        has_to_stop
+    }
+
     /// Sorts the messages that have arrived. If there are none, returns `false`, and wakes the task when there are.
     fn collect(&mut self, cx: Option<&mut TaskContext<'_>>, awaited: Awaited) -> bool {
         let has_arrived = self.inbox.collect(&mut self.arrived, cx.map(|cx| cx.waker()), awaited);
         if !has_arrived && awaited == Awaited::Work {
-            self.current = None;
+            self.rest();
         }
         for letter in self.arrived.drain(..) {
             self.queues.add(letter);

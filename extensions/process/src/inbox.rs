@@ -10,7 +10,7 @@ use std::{
     task::{Poll, Waker},
 };
 
-use actor_core::{BoxFuture, KEPT_LENGTH_MAX};
+use actor_core::{BoxFuture, KEPT_LENGTH_MAX, MainBacklog};
 use actor_wire::{lock, wake};
 use tokio::sync::oneshot;
 
@@ -27,8 +27,10 @@ pub(crate) struct Inbox {
     /// The encoded bytes of the held messages. Only messages from other nodes are encoded.
     length: AtomicUsize,
     held_max: usize,
-    /// `true` from the arrival or the taking of a message until the process finds nothing more to do.
-    is_busy: AtomicBool,
+    /// `true` from the taking of a message until the process finds nothing more to do.
+    is_working: AtomicBool,
+    /// `true` if the process has to stop instead of taking further work.
+    pub(crate) has_to_stop: AtomicBool,
     /// `true` if `Arrived::drains` may have entries.
     has_drains: AtomicBool,
     /// `true` once the function is being dropped before its end.
@@ -43,6 +45,8 @@ struct Arrived {
     /// Woken when the process has room again, or has ended.
     sender: Option<Waker>,
     is_closed: bool,
+    /// `true` if a message has arrived since the process last found nothing to do.
+    has_news: bool,
     drains: Vec<Drain>,
 }
 
@@ -79,7 +83,8 @@ impl Inbox {
             held: AtomicUsize::new(0),
             length: AtomicUsize::new(0),
             held_max,
-            is_busy: AtomicBool::new(false),
+            is_working: AtomicBool::new(false),
+            has_to_stop: AtomicBool::new(false),
             has_drains: AtomicBool::new(false),
             is_cut: AtomicBool::new(false),
         }
@@ -95,7 +100,7 @@ impl Inbox {
         if letter.length > 0 {
             self.length.fetch_add(letter.length, Relaxed);
         }
-        self.is_busy.store(true, Relaxed);
+        arrived.has_news = true;
         arrived.letters.push(letter);
         let receiver = arrived.receiver.take();
         drop(arrived);
@@ -119,7 +124,8 @@ impl Inbox {
                 _replaced = arrived.receiver.replace(receiver.clone());
             }
             if awaited == Awaited::Work {
-                self.is_busy.store(false, Relaxed);
+                arrived.has_news = false;
+                self.is_working.store(false, Relaxed);
                 _drains = mem::take(&mut arrived.drains);
             }
             return false;
@@ -138,23 +144,10 @@ impl Inbox {
             let sender = lock(&self.arrived).sender.take();
             wake(sender);
         }
-        self.is_busy.store(true, Relaxed);
+        self.is_working.store(true, Relaxed);
         if self.has_drains.load(Relaxed) {
             self.advance_drains();
         }
-    }
-
-    /// Returns a wait for the messages that the process holds or works on now, unless it has nothing to do.
-    pub(crate) fn backlog(&self) -> Option<BoxFuture<'static, ()>> {
-        let mut arrived = lock(&self.arrived);
-        if arrived.is_closed || !self.is_busy.load(Relaxed) {
-            return None;
-        }
-        let (done, drained) = oneshot::channel();
-        let left = self.held.load(Relaxed);
-        self.has_drains.store(true, Relaxed);
-        arrived.drains.push(Drain { left, _done: done });
-        Some(Box::pin(async { drop(drained.await) }))
     }
 
     /// Counts a message that was taken. If it is beyond those of a drain, the process has finished them.
@@ -198,6 +191,27 @@ impl Inbox {
 
     pub(crate) fn has_room(&self) -> bool {
         self.held.load(Relaxed) < self.held_max && self.length.load(Relaxed) < LENGTH_MAX
+    }
+}
+
+impl MainBacklog for Inbox {
+    fn accepted(&self) -> Option<BoxFuture<'static, ()>> {
+        let mut arrived = lock(&self.arrived);
+        if arrived.is_closed || !(arrived.has_news || self.is_working.load(Relaxed)) {
+            return None;
+        }
+        let (done, drained) = oneshot::channel();
+        let left = self.held.load(Relaxed);
+        self.has_drains.store(true, Relaxed);
+        arrived.drains.push(Drain { left, _done: done });
+        Some(Box::pin(async { drop(drained.await) }))
+    }
+
+    fn stop_after_message(&self) -> bool {
+        // Under this lock, a process that finds nothing to do either is seen as idle, or sees the request.
+        let arrived = lock(&self.arrived);
+        self.has_to_stop.store(true, Relaxed);
+        !arrived.is_closed && self.is_working.load(Relaxed)
     }
 }
 

@@ -122,7 +122,7 @@ impl Process {
 
     /// Keeps further messages in the actor's own mailbox until the process has room for them.
     #[doc(hidden)]
-    #[distributed(urgent)]
+    #[distributed(urgent, complete)]
     pub async fn make_room(&mut self, #[ctx] ctx: &Context<Self>) {
         // When the actor is asked to stop, its running method is polled again.
         poll_fn(|cx| if ctx.is_stopping() { Poll::Ready(()) } else { self.inbox.poll_room(cx.waker()) }).await;
@@ -131,8 +131,7 @@ impl Process {
     #[on_start]
     fn start(&mut self, #[ctx] ctx: &Context<Self>) {
         let Some(run) = self.run.take() else { return };
-        let inbox = self.inbox.clone();
-        await_backlog_at_end(ctx, move || inbox.backlog());
+        await_backlog_at_end(ctx, self.inbox.clone());
         let inbox = self.inbox.clone();
         let task = ctx.spawn_main(|context| async move {
             let context = Arc::new(context);

@@ -82,8 +82,9 @@ impl<'a, R> Receive<'a, R> {
 
     /// Gives up if no message matches within `time`, and returns the result of `then`.
     ///
-    /// With a time of zero, the receive looks at all messages that the process has accepted, and waits for no others. Once
-    /// the time is over, a message that arrives at the same moment waits for the next receive.
+    /// With a time of zero, the receive looks at all messages that the process has accepted, and waits for no others. So a
+    /// process that only receives in this way counts as busy, and holds up a shutdown. Once the time is over,
+    /// a message that arrives at the same moment waits for the next receive.
     pub fn after(mut self, time: Duration, then: impl FnOnce() -> R + Send + 'a) -> Self {
         if time.is_zero() {
             self.awaited = Awaited::PartOfWork;

@@ -44,9 +44,14 @@ pub(crate) trait ChildDriver<S>: Send {
     /// Asks the child to stop after its running method.
     fn stop(&mut self);
 
-    /// Asks the child to stop when it has run its queue. Returns a future that has to be polled, and that completes when the last
-    /// message has begun, if that can be known. Returns `None` if it has begun already.
+    /// Asks the child to stop when it has run its queue. Returns a future that has to be polled, and that completes when the
+    /// queue has run, if that can be known. Returns `None` if nothing is queued.
     fn stop_after_queue(&mut self) -> Option<BoxFuture<'static, ()>>;
+
+    /// Asks a child that is running its queue to begin no further message.
+    fn end_queue(&mut self) {
+        self.stop();
+    }
 
     /// Returns `true` if the program waits for the child's end.
     fn is_watched(&self) -> bool {
@@ -156,6 +161,10 @@ impl<A: DistributedActor<System: SpawnSystem>> ChildDriver<A::System> for Restar
 
     fn stop_after_queue(&mut self) -> Option<BoxFuture<'static, ()>> {
         Self::stop_after_queue(self)
+    }
+
+    fn end_queue(&mut self) {
+        Self::end_queue(self);
     }
 
     fn is_watched(&self) -> bool {

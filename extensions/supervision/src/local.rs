@@ -103,6 +103,12 @@ where
         self.restartable.as_ref()?.stop_after_queue()
     }
 
+    fn end_queue(&mut self) {
+        if let Some(actor) = &self.restartable {
+            actor.end_queue();
+        }
+    }
+
     fn kill(&mut self) {
         if let Some(actor) = &self.restartable {
             actor.kill();

@@ -83,7 +83,7 @@ pub enum Queued {
 ///
 /// A child that stops for good first runs its queue, for at most half of this time. Its last method and its hook then have the whole time.
 ///
-/// In `Node::shutdown`, all children of a supervisor together have `Limits::hook_time_max`, and their queues a quarter of that.
+/// In `Node::shutdown`, all children of a supervisor together have `Limits::hook_time_max`. What hooks send to them may use a quarter of that.
 ///
 /// The time does not limit the actors that a child has started with `ctx.spawn`. `Tree::stop` and a restart wait up to 9 s for those
 /// that end with the child, and never cancel them. After the child's own time, they wait only for hooks. In a shutdown, the node waits

@@ -1,9 +1,13 @@
 //! Stops children within their time limit: first their queues, then their last methods and hooks, and then a kill.
 
-use std::{future::poll_fn, sync::Arc, time::Duration};
+use std::{
+    future::{pending, poll_fn},
+    sync::Arc,
+    time::Duration,
+};
 
 use actor_core::{Exit, ExitReason, SpawnSystem, Waits};
-use actor_wire::now_or_never;
+use actor_wire::{now, now_or_never};
 
 use crate::{
     child_entry::ChildEntry,
@@ -29,14 +33,15 @@ pub(crate) async fn stop_children<S: SpawnSystem>(
         entry.state = ChildState::Stopped;
     }
     if limit != Some(Duration::ZERO) && lifecycle.asked_to_stop() != Some(Urgency::AtOnce) {
-        let have_run_queues = urgency == Urgency::AfterQueue
-            && run_queues(system, lifecycle, &mut running, limit.map(|limit| limit / 2)).await;
-        if !have_run_queues {
+        let time_left = if urgency == Urgency::AfterQueue {
+            run_queues(system, lifecycle, &mut running, limit).await
+        } else {
             for entry in &mut running {
                 entry.driver.stop();
             }
-        }
-        if lifecycle.ends_in_time(system, limit, Urgency::AtOnce, all_ended(waits, &mut running)).await {
+            limit
+        };
+        if lifecycle.ends_in_time(system, time_left, Urgency::AtOnce, all_ended(waits, &mut running)).await {
             return;
         }
         // A child with the default limit gets more time for its hook, if the program has chosen a longer one.
@@ -66,25 +71,34 @@ pub(crate) async fn stop_children<S: SpawnSystem>(
     }
 }
 
-/// Asks children to stop after their queues, and waits until each has begun its last message. Returns `false` if that takes longer
-/// than `limit`, or if a more urgent request comes first.
+/// Lets children run their queues. They begin no further message after half of `limit`, or after a more urgent request.
+///
+/// Returns the time that is left for their last methods and hooks. It counts from the start if nothing was queued.
 async fn run_queues<S: SpawnSystem>(
     system: &S,
     lifecycle: &Lifecycle,
     running: &mut Vec<&mut ChildEntry<S>>,
     limit: Option<Duration>,
-) -> bool {
+) -> Option<Duration> {
+    let start = now();
     let queues: Vec<_> = running.iter_mut().filter_map(|entry| entry.driver.stop_after_queue()).collect();
-    if queues.is_empty() {
-        return true;
-    }
-    let all_begun = async {
+    let has_queues = !queues.is_empty();
+    let all_run = async {
         for queue in queues {
             queue.await;
         }
+        // A call may still come, and overtake the request to stop.
+        if !has_queues {
+            pending::<()>().await;
+        }
     };
-    let begun_or_ended = either(all_begun, all_ended(&lifecycle.waits, running));
-    lifecycle.ends_in_time(system, limit, Urgency::AfterMethod, begun_or_ended).await
+    let run_or_ended = either(all_run, all_ended(&lifecycle.waits, running));
+    if !lifecycle.ends_in_time(system, limit.map(|limit| limit / 2), Urgency::AfterMethod, run_or_ended).await {
+        for entry in running {
+            entry.driver.end_queue();
+        }
+    }
+    if has_queues { limit } else { Some(limit?.saturating_sub(now().saturating_duration_since(start))) }
 }
 
 /// Waits until these children have ended, and takes each one off the list then.

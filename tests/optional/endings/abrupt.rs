@@ -100,7 +100,7 @@ const KINDS: [&str; 7] = ["plain", "registered", "cloned", "pool", "standalone",
 #[test]
 fn a_plain_stop_hook_runs_once_when_main_returns() {
     for kind in KINDS {
-        for run in 0..40 {
+        for run in 0..120 {
             let file = File { panics: run == 0, ..File::default() };
             let runtime = runtime(1 + run % 2);
             let handles = runtime.block_on(async {

@@ -38,6 +38,10 @@ impl Seat {
             "closure" => drop(ctx.after(time, |seat, _| seat.is_held = false)),
             "future" => drop(ctx.pipe(pending(), |me, ()| me.release())),
             "cancelled" => ctx.call_after(time, |me| me.release()).cancel(),
+            "deleted" => {
+                ctx.call_after(time, |me| me.release());
+                ctx.delete();
+            }
             _ => drop(ctx.call_every(time, |me| me.release())),
         }
     }
@@ -106,7 +110,7 @@ async fn a_timer_within_the_idle_time_runs() {
 
 #[tokio::test(start_paused = true)]
 async fn a_single_input_that_an_unload_drops_is_a_dead_letter_unless_it_was_cancelled() {
-    for (how, lost) in [("call", 1), ("closure", 1), ("future", 1), ("cancelled", 0), ("periodic", 0)] {
+    for (how, lost) in [("call", 1), ("closure", 1), ("future", 1), ("cancelled", 0), ("deleted", 0), ("periodic", 0)] {
         for is_shutdown in [false, true] {
             let letters = Letters::default();
             let (node, seat) = host(&letters, 2 * MINUTE).await;
@@ -134,6 +138,15 @@ async fn a_stop_hook_panics_at_an_effect_that_would_vanish() {
         seat.stop().await;
         assert_eq!(HOOKS_ENDED.take(), ended, "{last_will}");
     }
+}
+
+#[test]
+fn the_stop_hook_of_an_entity_runs_at_the_end_of_its_runtime_although_the_node_outlives_that() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let node = runtime.block_on(Node::builder().entities::<Seat>("Seat", MemoryStore::new()).start()).unwrap();
+    runtime.block_on(async { node.entity::<Seat>("a").leave("nothing".into()).await }).unwrap();
+    drop(runtime);
+    assert_eq!(HOOKS_ENDED.take(), 1);
 }
 
 #[derive(Default, Serialize, Deserialize)]

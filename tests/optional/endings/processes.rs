@@ -11,7 +11,8 @@ use std::{
 use actor_testkit::Network;
 use distributed_actor::{
     Node, Outcome,
-    process::{self, Pid, mailbox},
+    process::{self, Handle, Pid, Process, mailbox},
+    supervision::{Child, Strategy, Supervisor},
 };
 use tokio::time::{Instant, sleep};
 
@@ -64,4 +65,24 @@ async fn the_message_at_which_the_drain_time_ends_is_a_dead_letter_that_may_have
     }
     node.shutdown().await;
     assert_eq!((done.load(SeqCst), letters.count(Outcome::Unknown), letters.count(Outcome::NotExecuted)), (3, 1, 6));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_final_stop_of_a_tree_lets_a_process_finish_its_last_message_and_take_no_other() {
+    async fn work(mut me: Handle) {
+        loop {
+            sleep(me.next(JOB).await).await;
+        }
+    }
+
+    let letters = Letters::default();
+    let node = Network::seeded(1).node_with(|node| letters.watch(node)).await;
+    let supervisor = Supervisor::builder(Strategy::OneForOne).child(Child::new("worker", || Process::new(work)));
+    let tree = supervisor.start(&node).await.unwrap();
+    for _ in 0..10 {
+        JOB.send(&tree.child("worker").unwrap(), 2 * SECOND).unwrap();
+    }
+    let start = Instant::now();
+    tree.stop().await;
+    assert_eq!((start.elapsed().as_secs(), letters.all().len(), letters.count(Outcome::NotExecuted)), (4, 8, 8));
 }

@@ -47,6 +47,11 @@ impl Worker {
         let _ = boss.note().await;
     }
 
+    #[distributed(urgent)]
+    async fn hurry(&mut self) {
+        sleep(200 * MS).await;
+    }
+
     #[distributed]
     fn crash(&self) {
         panic!("as intended");
@@ -100,6 +105,62 @@ async fn a_final_stop_begins_no_message_after_half_of_the_time_and_leaves_the_wh
             let counts = (worker.count("job"), worker.count("hook"), node.dead_letters());
             assert_eq!(counts, (jobs, 1, 100 - jobs as u64), "{time:?}, nested: {is_nested}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_final_stop_runs_a_single_message_that_has_not_begun() {
+    let node = Network::seeded(1).node().await;
+    let worker = Worker::default();
+    let tree = worker.supervisor().start(&node).await.unwrap();
+    tree.child::<Worker>("worker").unwrap().work(4 * SECOND).send().unwrap();
+    tree.stop().await;
+    assert_eq!((worker.count("job"), worker.count("hook")), (1, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_that_overtake_the_queue_do_not_cost_a_child_its_hook() {
+    let node = Network::seeded(1).node().await;
+    let worker = Worker { hook_time: 3 * SECOND, ..Worker::default() };
+    let tree = worker.supervisor().start(&node).await.unwrap();
+    let child: ActorRef<Worker> = tree.child("worker").unwrap();
+    let hurry = async || while child.hurry().await.is_ok() {};
+    tokio::join!(biased; hurry(), hurry(), tree.stop());
+    assert_eq!(worker.count("hook"), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_queue_that_has_outlasted_the_drain_time_takes_no_time_from_the_hooks() {
+    let node = Network::seeded(1).node().await;
+    let worker = Worker { hook_time: 4 * SECOND, ..Worker::default() };
+    let other = worker.clone();
+    let tree = worker.supervisor().child(Child::new("other", move || other.clone())).start(&node).await.unwrap();
+    let child: ActorRef<Worker> = tree.child("worker").unwrap();
+    let other: ActorRef<Worker> = tree.child("other").unwrap();
+    for _ in 0..1000 {
+        child.work(100 * MS).send().unwrap();
+        other.work(100 * MS).send().unwrap();
+    }
+    node.shutdown().await;
+    assert_eq!(worker.count("hook"), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_tree_of_a_child_runs_its_queues_in_a_final_stop_but_not_in_a_restart() {
+    for (is_restart, lost) in [(false, 0), (true, 99)] {
+        let node = Network::seeded(1).node().await;
+        let supervisor = Supervisor::builder(Strategy::OneForOne).child(Child::new("boss", Boss::default));
+        let tree = supervisor.start(&node).await.unwrap();
+        let worker = tree.child::<Boss>("boss").unwrap().hire(true).await.unwrap();
+        for _ in 0..100 {
+            worker.work(10 * MS).send().unwrap();
+        }
+        if is_restart {
+            tree.restart_child("boss").await.unwrap();
+        } else {
+            tree.stop().await;
+        }
+        assert_eq!(node.dead_letters(), lost);
     }
 }
 

@@ -195,6 +195,27 @@ async fn a_message_that_hangs_is_never_dropped_but_named_and_reported_if_others_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_method_is_reported_while_calls_time_out_behind_it_even_if_it_is_woken_or_has_time_left() {
+    for is_message in [true, false] {
+        let (log, _guard) = Log::begin(Level::WARN);
+        let node = Network::seeded(1).node().await;
+        let actor = node.spawn(Stuck::new());
+        if is_message {
+            actor.import(1000).send().unwrap();
+        } else {
+            timeout(SECOND, actor.shared().timeout(1000 * SECOND)).await.unwrap_err();
+        }
+        for _ in 0..5 {
+            actor.import(0).await.unwrap_err();
+        }
+        assert!(node.health().iter().any(|problem| problem.kind == ProblemKind::HangingMethod), "{is_message}");
+        assert_eq!(log.lines(&["Stuck::import`", "time out"]).len(), usize::from(is_message), "{}", log.text());
+        sleep(1000 * SECOND).await;
+        assert_eq!((actor.import(0).await, node.health()), (Ok(()), vec![]));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_long_message_that_makes_progress_is_not_reported() {
     let (log, _guard) = Log::begin(Level::WARN);
     let node = Network::seeded(1).node().await;

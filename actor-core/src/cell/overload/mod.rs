@@ -235,7 +235,12 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Returns `true` if jobs wait for the actor, or a queued call has been given up `since` then.
     pub(super) fn has_kept_waiting(&self, since: Instant) -> bool {
-        self.mailbox.waiting() > self.free_places() || self.overload().report.last_given_up >= Some(since)
+        self.mailbox.waiting() > self.free_places() || self.has_lost_call(since)
+    }
+
+    /// Returns `true` if a queued call has been given up `since` then.
+    pub(super) fn has_lost_call(&self, since: Instant) -> bool {
+        self.overload().report.last_given_up >= Some(since)
     }
 
     /// Notes that a call has ended before its turn. That is a miss only for a follow-up, because no work is lost with other calls.

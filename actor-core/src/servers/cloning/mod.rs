@@ -6,6 +6,7 @@
 //!
 //! For most calls from other nodes, the front needs no task (`parked.rs`).
 
+mod orphan;
 mod parked;
 mod serving;
 

@@ -6,13 +6,13 @@ use std::{
     collections::VecDeque,
     mem,
     pin::Pin,
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::Arc,
     task::{Context, Poll, Waker},
 };
 
 use actor_wire::drop_safely;
 
-use super::Cloner;
+use super::{Cloner, orphan::Orphan};
 use crate::{
     ActorSystem, MethodInfo, ResultHandler, catch_panic,
     cell::{
@@ -344,15 +344,10 @@ impl<S: ActorSystem> Drop for ClonerActivity<S> {
         for job in mem::take(&mut self.unchecked) {
             self.front.refuse(job, self.front.stopped());
         }
-        if let Some(mut original) = self.original.take() {
-            // The runtime may drop the tasks of the running calls after this one.
-            if self.calls.count() > 0 {
-                self.front.listeners().has_cut_method.store(true, Relaxed);
-            }
-            if self.front.has_on_stop() {
-                self.front.run_hook_at_abrupt_end(Some(&mut original));
-            }
-            self.front.discard(original);
+        match self.original.take() {
+            Some(original) if self.front.has_on_stop() => Orphan::end(self.front.clone(), self.calls.clone(), original),
+            Some(original) => self.front.discard(original),
+            None => {}
         }
     }
 }

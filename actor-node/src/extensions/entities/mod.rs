@@ -119,4 +119,8 @@ impl Extension for Entities {
     fn closed(&self) {
         self.close();
     }
+
+    fn runtime_ended(&self) {
+        self.close();
+    }
 }

@@ -24,7 +24,8 @@ impl Node {
     /// - An actor also counts as overloaded while `Limits::queue_time_max` or its overflow policy refuses calls. A mailbox that has
     ///   held eight times its limit counts until it is within that limit again.
     /// - A method that the node does not drop counts as hanging when no caller waits for it, and nothing has woken it for the grace time.
-    ///   It is listed only if other calls wait, here or on their own node, or have timed out in the actor's mailbox.
+    ///   It is listed only if other calls wait, here or on their own node. One that is still being woken is listed while calls time out
+    ///   in its actor's mailbox.
     /// - A topmost supervisor that has failed is listed until the program asks for its end. It is not listed if the program was watching
     ///   it, or if an actor has started it.
     ///
@@ -43,7 +44,9 @@ impl Node {
     /// Returns `true` if the node should receive requests.
     ///
     /// A node is not ready while it shuts down, while a store does not work, while the program [says so](Self::not_ready), after
-    /// a topmost supervisor has failed unnoticed, and until it has joined its cluster. It may be ready alone if it has no contacts or is one of them, unless another contact
+    /// a topmost supervisor has failed unnoticed, and until it has joined its cluster.
+    ///
+    /// It may be ready alone if it has no contacts or is one of them, unless another contact
     /// refuses it. Problems of other members never make it unready.
     #[must_use]
     pub fn is_ready(&self) -> bool {
