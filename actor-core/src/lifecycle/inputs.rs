@@ -80,7 +80,8 @@ impl<A: DistributedActor> Context<A> {
     /// This is [`attach`](Self::attach) for one item. The token drops the future early; dropping the token changes nothing.
     /// During a shutdown, the future is polled only while a [delegated](crate::Delegated) reply is pending, which may need it.
     ///
-    /// If an entity is unloaded first, the call is a dead letter, unless it was cancelled or comes from `#[on_start]`.
+    /// If an entity is unloaded first, the call is a dead letter, unless it was cancelled, comes from `#[on_start]`, or the entity has
+    /// deleted itself.
     ///
     #[doc = include_str!("../examples/pipe.md")]
     pub fn pipe<T: Send, M: Method<A>>(

@@ -192,9 +192,10 @@ impl<S: SpawnSystem> Engine<S> {
         !self.is_below && self.system.is_shutting_down()
     }
 
-    /// Returns `true` if the engine's actor was killed. A node that closes gives no other notice.
+    /// Returns `true` if the node has closed. The end of the engine's actor gives notice of that, but may follow that of a child.
     fn has_node_closed(&mut self, cx: &mut Context<'_>) -> bool {
-        self.own_actor.as_mut().is_some_and(|actor| actor.poll_ended(cx).is_ready())
+        self.system.internals().is_some_and(|node| node.was_dropped() || node.was_closed())
+            || self.own_actor.as_mut().is_some_and(|actor| actor.poll_ended(cx).is_ready())
     }
 
     /// Runs until the engine is asked to stop, or has to. Returns the reason.
