@@ -6,7 +6,7 @@
 //! A credential stands before the list, behind a byte 0. An empty list is that byte alone, so more bytes behind a 0 are a
 //! credential. The mark of a follow-up stands before all that.
 //!
-//! What only a nested call has follows the list, where a node of version 0.2.0 does not look.
+//! The fields of a nested call follow the list. A receiver ignores bytes there that it does not know.
 
 use std::time::Duration;
 
