@@ -126,7 +126,7 @@ impl DelegatedCall {
         let once = call.and_then(|call| call.once.clone());
         let times = call.map(|call| call.header.times()).unwrap_or_default();
         let span_of_caller = call.and_then(|call| call.span.as_deref()).cloned();
-        let caller = call.map_or(Caller::Nobody, CallParts::caller);
+        let caller = call.map_or(Caller::Absent, CallParts::caller);
         Self {
             method,
             scope: None,

@@ -107,7 +107,7 @@ impl IfHanging {
     fn of_reply(ending: MethodEnding, caller: Caller) -> Self {
         match (ending, caller) {
             (MethodEnding::Complete, _) => Self::Show,
-            (MethodEnding::Cancellable, _) | (MethodEnding::Default, Caller::Nobody) => Self::WarnIfIdle,
+            (MethodEnding::Cancellable, _) | (MethodEnding::Default, Caller::Absent) => Self::WarnIfIdle,
             (MethodEnding::Default, Caller::Local | Caller::Remote) => Self::Drop,
         }
     }
@@ -147,8 +147,8 @@ impl HangWatch {
             Caller::Remote if call.cancel.is_some_and(|cancel| cancel.poll(cx.waker())) => return Poll::Ready(()),
             Caller::Remote => call.times.and_then(Header::reply_deadline),
             // A method in a round gets a waker if it waits.
-            Caller::Nobody if cx.waker().will_wake(Waker::noop()) => None,
-            Caller::Nobody => Some(*self.waits_until.get_or_insert_with(|| after(system.settings().call_timeout))),
+            Caller::Absent if cx.waker().will_wake(Waker::noop()) => None,
+            Caller::Absent => Some(*self.waits_until.get_or_insert_with(|| after(system.settings().call_timeout))),
         };
         end.map_or(Poll::Pending, |end| self.expiry.poll(system, end, cx))
     }

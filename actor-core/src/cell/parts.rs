@@ -99,7 +99,7 @@ impl CallParts {
         } else if self.has_remote_caller && self.once.is_none() {
             Caller::Remote
         } else {
-            Caller::Nobody
+            Caller::Absent
         }
     }
 

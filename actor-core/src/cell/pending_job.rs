@@ -147,7 +147,7 @@ fn interruption<S: ActorSystem>(
             return interruption;
         }
     }
-    let caller = call.map_or(Caller::Nobody, CallParts::caller);
+    let caller = call.map_or(Caller::Absent, CallParts::caller);
     if caller == Caller::Local && !call?.answer.as_ref()?.poll_given_up(cx.waker()) {
         return None;
     }

@@ -22,7 +22,7 @@ pub(crate) enum Caller {
     Local,
     Remote,
     /// The method runs for a message, an input, a post, or an `exactly_once` call, whose caller may come back for the result.
-    Nobody,
+    Absent,
 }
 
 /// A call whose method has returned a reply that is still pending.

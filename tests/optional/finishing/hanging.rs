@@ -121,7 +121,7 @@ async fn call(stuck: &ActorRef<Stuck>, method: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_method_that_hangs_is_dropped_or_reported_whoever_its_caller_is() {
+async fn a_method_that_hangs_is_dropped_or_reported_for_local_and_remote_callers() {
     let cases = [
         ("shared", true, 1),
         ("later", true, 1),
